@@ -81,6 +81,8 @@ const (
 	StepReloadPatroni        = plan.StepReloadPatroni
 	StepCheckPostgres        = plan.StepCheckPostgres
 	StepWriteLeaderKeys      = plan.StepWriteLeaderKeys
+	StepTagPatroni           = plan.StepTagPatroni
+	StepUntagPatroni         = plan.StepUntagPatroni
 	StepRecordPatroniStop    = plan.StepRecordPatroniStop
 	StepStopPatroni          = plan.StepStopPatroni
 	StepRecordPatroniStart   = plan.StepRecordPatroniStart

@@ -61,6 +61,9 @@ const (
 	Unmask       Verb = "unmask"
 	ResetFailed  Verb = "reset-failed"
 	DaemonReload Verb = "daemon-reload" // takes no unit
+	// Hangup sends SIGHUP to the unit's main process. Unlike Reload, it needs no ExecReload, and does not wait
+	// for a unit that is activating.
+	Hangup Verb = "kill --kill-who=main --signal=HUP"
 )
 
 // Systemctl runs a systemctl command. Without NoBlock, it returns when systemd has finished
@@ -288,7 +291,7 @@ func (a MakeDir) Commands() []string {
 
 // Commands implements Act.
 func (a Systemctl) Commands() []string {
-	words := []string{"systemctl", string(a.Verb)}
+	words := strings.Fields("systemctl " + string(a.Verb))
 	if a.NoBlock {
 		words = append(words, "--no-block")
 	}

@@ -27,6 +27,8 @@ func ClientStepOf(id sop.StepID) (step clientStep, ok bool) {
 		return clientStep{"patroni", false, "the recovery of PostgreSQL"}, true
 	case sop.StepPausePatroni, sop.StepRecordPatroniStop, sop.StepStopPatroni, sop.StepRecordPatroniStart, sop.StepRestartPatroni:
 		return clientStep{"patroni", false, "Patroni's pause"}, true
+	case sop.StepTagPatroni, sop.StepUntagPatroni:
+		return clientStep{"patroni", false, "the fence of a replica"}, true
 	case sop.StepRestartVIPManager, sop.StepWaitVIP, sop.StepRollBackVIPManager, sop.StepRestartAfterRollback, sop.StepCheckVIP:
 		return clientStep{"vip-manager", false, "vip-manager's restart"}, true
 	}

@@ -23,7 +23,7 @@ func outageProcedures() []Procedure {
 	}, {
 		Name: "pausePatroni",
 		Steps: []sop.StepID{
-			sop.StepPausePatroni, sop.StepWaitPatroni, sop.StepRecordPatroniStop,
+			sop.StepPausePatroni, sop.StepWaitPatroni, sop.StepTagPatroni, sop.StepRecordPatroniStop,
 			sop.StepMakeDropInDir, sop.StepDaemonReload, sop.StepStopPatroni,
 		},
 		NeedsPatroni: true,

@@ -35,6 +35,7 @@ func patroniRecoverySteps() []sop.StepID {
 // primaryReturnSteps surround a repair that gives a PostgreSQL cluster without a primary its etcd back.
 func primaryReturnSteps() []sop.StepID {
 	return []sop.StepID{
+		sop.StepTagPatroni, sop.StepUntagPatroni,
 		sop.StepRecordPatroniStop, sop.StepStopPatroni, sop.StepWaitCluster, sop.StepPausePatroni,
 		sop.StepRecordDivergence, sop.StepStartPatroni, sop.StepRecordPatroniStart, sop.StepRestartPatroni,
 		sop.StepWaitPatroni, sop.StepStartPostgres, sop.StepCompareInstances, sop.StepElectPrimary,

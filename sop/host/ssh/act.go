@@ -148,7 +148,8 @@ var errNoAct = errors.New("the action is not known")
 
 func systemctl(a host.Systemctl) ([]string, error) {
 	switch a.Verb {
-	case host.Start, host.Stop, host.Restart, host.Reload, host.Enable, host.Disable, host.Mask, host.Unmask, host.ResetFailed:
+	case host.Start, host.Stop, host.Restart, host.Reload, host.Hangup,
+		host.Enable, host.Disable, host.Mask, host.Unmask, host.ResetFailed:
 		if a.Unit == "" || strings.HasPrefix(a.Unit, "-") {
 			return nil, fmt.Errorf("systemctl %s of unit %q", a.Verb, a.Unit)
 		}
@@ -157,7 +158,8 @@ func systemctl(a host.Systemctl) ([]string, error) {
 	default:
 		return nil, fmt.Errorf("systemctl %q is not supported", a.Verb)
 	}
-	words := []string{"unit", string(a.Verb), a.Unit}
+	verb := strings.Fields(string(a.Verb))
+	words := append([]string{"unit", verb[0], a.Unit}, verb[1:]...)
 	if a.NoBlock {
 		words = append(words, "--no-block")
 	}

@@ -305,7 +305,7 @@ resolve_new() {
 	real=$(readlink -m -- "$1") || die "install: cannot create directory '$1'"
 }
 
-unit() { # VERB UNIT [--no-block] [--no-reload]
+unit() { # VERB UNIT [OPTION ...]
 	if [ "$2" ]; then
 		verb=$1 name=$2
 		shift 2

@@ -16,8 +16,6 @@ type actionRule struct {
 	after []string // the rules that must come earlier
 	// notInRollback says why the actions of a rollback skip the rule. It is empty if they do not.
 	notInRollback string
-	// notForKeeper says the same for the writes of the keyKeeper.
-	notForKeeper string
 }
 
 // A gateFunc gets one step, or the steps of one batch.
@@ -29,7 +27,7 @@ type gateFunc func(ctx context.Context, steps []numberedStep) error
 //
 // The gate comes only before an action that is going to be sent. So the two waits at the start of a step, awaitKeys
 // and slowHostsAnswer, are no rows: they come before the step's condition is tested, and keep unread keys or a slow
-// host from making the step look done. A rollback and the keyKeeper have no such condition.
+// host from making the step look done. A rollback has no such condition.
 func (r *run) actionRules(scope view.Scope) []actionRule {
 	probeClients := func(ctx context.Context, a plan.Act) error { return r.probeClientsBefore(ctx, scope, a) }
 	awaitCommand := func(ctx context.Context, a plan.Act) error { return r.awaitEarlierCommand(ctx, scope, a) }
@@ -45,10 +43,9 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		apply:         forEachAction(probeClients),
 		notInRollback: "the record of the change has them, and they are probed after the rollback",
 	}, {
-		name:         "safeguards",
-		apply:        r.requireSafeguards,
-		after:        []string{"earlier command", "trial start", "clients before the change"},
-		notForKeeper: "an observation can outlast the leader key; its transaction compares the keys that it has read",
+		name:  "safeguards",
+		apply: r.requireSafeguards,
+		after: []string{"earlier command", "trial start", "clients before the change"},
 	}, {
 		name:  "writes of the remaining voters",
 		apply: r.probeRemainingVoters,
@@ -80,7 +77,6 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		apply:         func(context.Context, []numberedStep) error { return r.checkNotAfter() },
 		after:         []string{"lock"},
 		notInRollback: "a rollback belongs to the change that it undoes",
-		notForKeeper:  "its writes protect the rows from a repair that has begun",
 	}, {
 		name:  "audit line",
 		apply: forEachAction(r.writeAuditLine),
@@ -97,11 +93,11 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 	}}
 }
 
-// passGate applies the rules to a step, to a batch, to an action of a rollback, or to a write of the keyKeeper.
+// passGate applies the rules to a step, to a batch, or to an action of a rollback.
 // No action is sent without it.
 func (r *run) passGate(ctx context.Context, scope view.Scope, steps ...numberedStep) error {
 	for _, rule := range r.actionRules(scope) {
-		if r.whyExempt(rule) != "" {
+		if r.isRollback() && rule.notInRollback != "" {
 			continue
 		}
 		if err := rule.apply(ctx, steps); err != nil {
@@ -109,16 +105,6 @@ func (r *run) passGate(ctx context.Context, scope view.Scope, steps ...numberedS
 		}
 	}
 	return nil
-}
-
-func (r *run) whyExempt(rule actionRule) string {
-	switch {
-	case r.isRollback():
-		return rule.notInRollback
-	case r.isKeeper:
-		return rule.notForKeeper
-	}
-	return ""
 }
 
 func forEachAction(apply func(context.Context, plan.Act) error) gateFunc {
@@ -172,9 +158,7 @@ func (r *run) checkLock(ctx context.Context, steps []numberedStep) error {
 			return r.checkLockOrClaim(ctx, name)
 		}
 	}
-	// The keeper has the view in which the lock was taken. A lock on the hosts does not expire.
-	isLockedOnHosts := r.isKeeper && !grantsLeases(r.view)
-	if r.plan.NoCluster || r.plan.ReadOnly || isLockedOnHosts {
+	if r.plan.NoCluster || r.plan.ReadOnly {
 		return nil
 	}
 	return r.checkLockHeld(ctx, r.view)

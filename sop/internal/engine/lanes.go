@@ -52,9 +52,9 @@ func (r *run) noteWait(since time.Time) {
 
 // laneFailures collects what ends the lanes of one group.
 type laneFailures struct {
-	first, unsure, worst sync.Once
-	failed, undecided    error
-	panicked             any // takes precedence over any error
+	first, unsure, worst, avoidable sync.Once
+	failed, undecided, setback      error
+	panicked                        any // takes precedence over any error
 }
 
 // watch runs the work of a lane, and calls stop if it fails.
@@ -67,6 +67,9 @@ func (f *laneFailures) watch(work func() error, stop func()) {
 	}()
 	if err := work(); err != nil {
 		f.first.Do(func() { f.failed = err })
+		if isSetback(err) {
+			f.avoidable.Do(func() { f.setback = err })
+		}
 		if errors.Is(err, ErrUndecided) {
 			f.unsure.Do(func() { f.undecided = err })
 		}
@@ -74,10 +77,14 @@ func (f *laneFailures) watch(work func() error, stop func()) {
 	}
 }
 
-// result is the first failure, together with a change whose outcome is unknown.
+// result is the first failure, together with a change whose outcome is unknown. A setback comes before
+// those, because the next plan has the steps of all lanes that are left.
 func (f *laneFailures) result() error {
 	if f.panicked != nil {
 		panic(f.panicked)
+	}
+	if f.setback != nil {
+		return f.setback
 	}
 	if f.undecided != nil && !errors.Is(f.failed, ErrUndecided) {
 		return errors.Join(f.failed, f.undecided)

@@ -29,12 +29,10 @@ type runState struct {
 	killPointLock parallel.Semaphore // serializes kill points
 	killPoints    int
 
-	changes       *changeTracker
-	failedDonors  map[string]string // see observe.RunState
-	pausedForRule pausedError       // the last one of this call of Do
-	keyFailures   map[string]error  // by prefix; this call of Do leaves those scopes alone
-	unstopped     map[string]error  // by prefix, of the latest run; see goOnWithoutStops
-	latest        *observe.RunState // of the latest run
+	changes        *changeTracker
+	failedDonors   map[string]string // see observe.RunState
+	failedAttempts sync.Map          // has the view.Attempts of this call of Do
+	latest         *observe.RunState // of the latest run
 }
 
 func newRunState() *runState {
@@ -203,11 +201,8 @@ func (r *run) runIndependently(ctx context.Context, all []numberedStep) error {
 // runEachScope runs the steps of some scopes that share a lane. A failure ends only the steps of its own scope.
 func (r *run) runEachScope(ctx context.Context, all []numberedStep) (failed error) {
 	for _, steps := range lanesBy(all, prefixOf) {
-		err := r.keyFailures[prefixOf(steps[0])] // a replica that has taken the key may be in its promotion
-		if err == nil {
-			err = r.runScope(ctx, steps)
-		}
-		if failed == nil {
+		err := r.runInOrder(ctx, steps)
+		if failed == nil || isSetback(err) {
 			failed = err
 		} else if errors.Is(err, ErrUndecided) {
 			failed = errors.Join(failed, err)

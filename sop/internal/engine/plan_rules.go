@@ -60,10 +60,6 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withBusyPatronis),
 		notInRollback: "the gate checks each action",
 	}, {
-		name:          "Patronis that may rewind",
-		apply:         forAnyProcedure(withRewindWarnings),
-		notInRollback: "a rollback starts no Patroni",
-	}, {
 		name:          "VIPs in an outage",
 		apply:         forAnyProcedure(withVIPWarning),
 		notInRollback: "the plan has warned of the same restart",

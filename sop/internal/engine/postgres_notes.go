@@ -115,7 +115,7 @@ func restartNotes(r Result) (notes []advice.Note) {
 		}
 		now := instanceIn(r.View, name)
 		isForgotten := now.Answers() && now.Status.Restart.At == ""
-		if isForgotten || now.HeldBy != "" {
+		if isForgotten || now.Fence.Stopped {
 			again := show.Patroni{Host: name, Config: was.Config}.Ctl("restart", was.Name, "--scheduled", was.Status.Restart.At)
 			notes = append(notes, advice.NoteOn(name, "Warning: the scheduled restart of %s is canceled, because "+
 				"Patroni or PostgreSQL was stopped there", was).Advise(". If you still need it, run %s", again))

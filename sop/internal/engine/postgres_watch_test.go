@@ -231,8 +231,8 @@ func TestAnEarlierStopDoesNotEndTheComparison(t *testing.T) {
 		g.Etcd().Keys["/pg/pg-test/initialize"] = &mvccpb.KeyValue{Key: []byte("/pg/pg-test/initialize"), Value: []byte("7000000000000000001")}
 		held := g.World.Machines[fake.Hosts[2]]
 		held.StopPatroni()
-		record := view.Hold{By: "restart", Units: []string{config.PatroniUnit}}.Record()
-		held.Lay(view.HoldRecordPath(config.PatroniUnit), "root", "root", 0o644, string(record))
+		record := view.Fence{By: "restart", Stopped: true, Units: []string{config.PatroniUnit}}.Record()
+		held.Lay(view.FenceRecordPath(config.PatroniUnit), "root", "root", 0o644, string(record))
 		op := afterRestartOn(g, fake.Hosts[0], g.World.Machines[fake.Hosts[0]].RestartPostgres)
 		result, err := op.Do(procedure.Restart{Since: time.Now()})
 		require.True(g.T, view.ReadsPostgresData(result.View))

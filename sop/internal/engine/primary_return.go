@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -26,4 +27,12 @@ func (r *run) beginReadingPostgres(ctx context.Context, v view.View) bool {
 		state.OnlyRepairs = true
 	}
 	return true
+}
+
+// stepsNeedNoWAL reports whether the run is a repair that compares no instances after its plan. It compares them to
+// resume a scope, and before it lets a Patroni start that it has stopped.
+func (r *run) stepsNeedNoWAL() bool {
+	unblocks := func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart && len(s.Needs) > 0 }
+	comparesInstances := len(resumedPrefixes(r.plan)) > 0 || slices.ContainsFunc(r.plan.Steps(), unblocks)
+	return r.observer.Run().OnlyRepairs && !comparesInstances
 }

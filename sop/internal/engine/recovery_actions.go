@@ -86,6 +86,19 @@ func pausePatroni(ctx context.Context, s *observe.Observer, a plan.PausePatroni,
 	return editScope(ctx, s, v, scope.Scope, scope.ConfigRevision, scope.PauseEdits(v, a))
 }
 
+func tagPatroni(ctx context.Context, s *observe.Observer, a plan.TagPatroni, v view.View) error {
+	acts, err := a.HostActs(v)
+	if err != nil {
+		return err
+	}
+	h, err := s.HostConn(v.Spec(a.Host))
+	if err != nil {
+		return err
+	}
+	_, err = host.DoAll(ctx, h, acts)
+	return err
+}
+
 var errNotPaused = errors.New("the scope is no longer paused")
 
 func recordDivergence(ctx context.Context, s *observe.Observer, a plan.RecordDivergence, v view.View) error {
@@ -113,6 +126,9 @@ func startPostgres(ctx context.Context, s *observe.Observer, a plan.StartPostgre
 	}
 	url := view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart")
 	err = probe.Post(ctx, h, url, instance.Config.REST.Credentials)
+	if errors.Is(err, probe.ErrUnavailable) && strings.Contains(err.Error(), "already in progress") {
+		return "", fmt.Errorf("%w: %w", plan.ErrPatroniBusy, err)
+	}
 	mayHaveTried := ctx.Err() != nil || errors.Is(err, probe.ErrUnavailable) || errors.Is(err, host.ErrUnknown)
 	if err == nil || mayHaveTried {
 		return instance.Describe(), err
@@ -166,13 +182,6 @@ func editScope(ctx context.Context, s *observe.Observer, v view.View, scope reco
 	if err != nil {
 		return err
 	}
-	return editKeys(ctx, voter, scope, configRevision, edits, conditions...)
-}
-
-// editKeys is editScope on a given connection.
-func editKeys(ctx context.Context, voter observe.Etcd, scope recovery.Scope, configRevision int64,
-	edits []datadir.KeyEdit, conditions ...clientv3.Cmp,
-) error {
 	var ops []clientv3.Op
 	for _, e := range edits {
 		if e.Delete {

@@ -92,10 +92,7 @@ func TestWhichActionsNeedTheLockInTheCluster(t *testing.T) {
 		err := r.checkLock(t.Context(), []numberedStep{{}})
 		require.Equal(t, want, err != nil, "%s: %v", situation, err)
 	}
-	asKeeper := func(r *run) { r.isKeeper = true }
 	row("a step during an election", Voters(3).Unconfirmed(), func(*run) {}, true)
-	row("the keeper, if the run began during one", Voters(3).Unconfirmed(), asKeeper, false)
-	row("the keeper otherwise", Voters(3), asKeeper, true)
 	row("a plan without a cluster", Voters(3), func(r *run) { r.plan.NoCluster = true }, false)
 	row("one that only reads", Voters(3), func(r *run) { r.plan.ReadOnly = true }, false)
 }

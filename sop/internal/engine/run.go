@@ -32,11 +32,9 @@ type run struct {
 	plan      plan.Plan
 	view      view.View // the observation that the next decision is based on
 	result    Result
-	keeper    *keyKeeper     // nil before the steps
 	watch     *postgresWatch // nil if no PostgreSQL is known, and before the steps
 	undo      []plan.Act     // the actions of a rollback, while they are applied
 	inLane    bool           // other steps run in parallel, and changes are checked after all of them
-	isKeeper  bool           // this copy makes the writes of the keyKeeper
 
 	// waitedUntil is when a lane got its turn, if it had to wait. What it has seen before is too old.
 	waitedUntil time.Time
@@ -68,6 +66,7 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 		Recovers:          traits.Recovers,
 		Restores:          traits.Restores,
 		ReadsPostgresData: traits.PausesPatroni,
+		FailedAttempts:    r.attemptsThatFailed(),
 		FailedDonors:      maps.Clone(r.failedDonors),
 	}
 	if t, ok := plan.ProcedureAs[plan.VersionTargeter](p); ok {
@@ -118,7 +117,7 @@ func (r *run) do(ctx context.Context) error {
 	if err := recordLostHosts(r.observer.StateDir(), r.procedure, r.view); err != nil {
 		return r.recordFailure(err)
 	}
-	if err := r.actKeepingKeys(ctx); err != nil {
+	if err := r.act(ctx); err != nil {
 		r.compareAfterFailure(ctx, err)
 		return r.planAgainOrFail(ctx, err)
 	}
@@ -194,7 +193,7 @@ func (r *run) announce() error {
 
 // checkReviewed returns ErrPlanChanged if another plan was reviewed.
 func (r *run) checkReviewed() error {
-	if r.Expect == "" || r.pausedForRule != nil { // the reviewed plan has announced that pause
+	if r.Expect == "" || len(r.observer.Run().FailedAttempts) > 0 { // the reviewed plan has announced the alternative
 		return nil
 	}
 	if digest := r.plan.Digest(r.view); digest != r.Expect {
@@ -345,6 +344,8 @@ func (r *run) checkAnswered(answered []string) error {
 // act runs the steps, and rolls back a change after which a member does not serve.
 func (r *run) act(ctx context.Context) (err error) {
 	r.digest = r.plan.Digest(r.view)
+	r.observer.Run().SkipsWAL.Store(r.stepsNeedNoWAL())
+	defer r.observer.Run().SkipsWAL.Store(false)
 	if err := r.recordClientsBeforeSteps(); err != nil {
 		return err
 	}
@@ -360,30 +361,6 @@ func (r *run) act(ctx context.Context) (err error) {
 	}
 	r.view, err = r.tryPendingChanges(ctx, r.view)
 	return err
-}
-
-// A setback is the failure of an action that another plan may avoid.
-type setback interface {
-	error
-	// ruleOut keeps later plans from making the same attempt, and says what happens next. It
-	// returns false if that attempt was ruled out before.
-	ruleOut(s *runState) (next string, ok bool)
-}
-
-// errPlanAgain ends a run after a setback. Do then begins another.
-var errPlanAgain = errors.New("plan again")
-
-// planAgainOrFail ends a run in which a step has failed.
-func (r *run) planAgainOrFail(ctx context.Context, failed error) error {
-	s, isSetback := errors.AsType[setback](failed)
-	if !isSetback || ctx.Err() != nil {
-		return r.recordFailure(failed)
-	}
-	next, ok := s.ruleOut(r.runState)
-	if !ok {
-		return r.recordFailure(failed)
-	}
-	return cmp.Or(r.warn(fmt.Sprintf("%s: %v", next, failed)), errPlanAgain)
 }
 
 // finish records what the steps have achieved, and gives the verdict on the clients.
@@ -416,7 +393,7 @@ func (r *run) finish(ctx context.Context) error {
 	return r.record(end)
 }
 
-// giveVerdict judges the clients, and what has become of the leader keys that an earlier run could not keep.
+// giveVerdict judges the clients, and what has become of the rows that a view.KeptKey names.
 func (r *run) giveVerdict(ctx context.Context) error {
 	ofClients := r.judgeClients(ctx)
 	return errors.Join(r.checkAbandonedKeys(ctx), ofClients)

@@ -56,8 +56,9 @@ type Result struct {
 	Took    time.Duration
 
 	postgresChanges []health.PostgresChange
-	firstView       view.View // before the first plan
-	rowsAtRisk      []string  // see RowsAtRiskOf
+	firstView       view.View   // before the first plan
+	earlierSteps    []plan.Step // of the plans that have met a setback
+	lostRows        []string    // see LostRowsOf
 }
 
 // ErrUndecided means that a change was sent and its outcome is unknown.
@@ -111,20 +112,18 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 		return r.doSequence(ctx, p)
 	}
 	began := r.Site.Now()
-	defer func() { r.pausedForRule, r.keyFailures = nil, nil }()
+	defer func() { r.failedAttempts.Clear() }()
 	var first *run
+	var earlierSteps []plan.Step
 	for {
 		run := r.newRun(p)
 		err := run.do(ctx)
 		first = cmp.Or(first, run)
 		run.result.firstView = first.result.firstView
+		run.result.earlierSteps = earlierSteps
 		if errors.Is(err, errPlanAgain) {
+			earlierSteps = append(earlierSteps, run.plan.Steps()...)
 			continue
-		}
-		for _, failure := range r.keyFailures {
-			if !errors.Is(err, failure) {
-				err = errors.Join(err, PostgresError{failure})
-			}
 		}
 		run.result.Took = r.Site.Now().Sub(began)
 		run.result.Changed = r.changed.Load()

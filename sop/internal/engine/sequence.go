@@ -205,7 +205,7 @@ func (p *partRunner) run(ctx context.Context, r *Runner, part plan.Procedure) (R
 		whole.View = res.View
 	}
 	whole.postgresChanges = append(whole.postgresChanges, res.postgresChanges...)
-	whole.rowsAtRisk = append(whole.rowsAtRisk, res.rowsAtRisk...)
+	whole.lostRows = append(whole.lostRows, res.lostRows...)
 	return res, err
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -43,15 +42,10 @@ func (r *run) hostsAtRisk(v view.View) []string {
 	if len(silent) == 0 {
 		return nil
 	}
-	pl, err := InitialPlan(r.procedure, v)
-	switch {
-	case err != nil || pl.Empty():
+	if pl, err := InitialPlan(r.procedure, v); err != nil || pl.Empty() || pl.Consent == nil {
 		return nil
-	case pl.Consent != nil:
-		return silent
 	}
-	atRisk := slices.Concat(plan.AwaitedHostsOf(pl), recovery.HostsToAwaitForResume(v))
-	return slices.DeleteFunc(silent, func(name string) bool { return !slices.Contains(atRisk, name) })
+	return silent
 }
 
 // answersOrStaysSilent holds once one of some hosts can be read, or all have been silent for long enough.
@@ -68,30 +62,6 @@ func (r *run) answersOrStaysSilent(names ...string) plan.Condition {
 		}
 		return why
 	}
-}
-
-// awaitLastPrimary comes before a failover. If the silent last primary answers in time, it pauses the
-// scope, and returns the setback after which the rule chooses the primary.
-func (r *run) awaitLastPrimary(ctx context.Context, s numberedStep) error {
-	last := plan.StepExtrasOf(&s.Step).AwaitedPrimary
-	if last == nil {
-		return nil
-	}
-	scope := fact.Add(r.scopesOf(s.Step).until, fact.OtherHosts(last.Host))
-	isOver := plan.AnyOf(last.TooLate, r.answersOrStaysSilent(last.Host))
-	if err := r.await(ctx, s.rec, isOver, 2*r.observer.SilenceLimit(), scope); err != nil {
-		return err
-	}
-	if last.TooLate(r.view) == nil || !view.HostOrZero(r.view, last.Host).Reachable() {
-		return nil
-	}
-	pause := numberedStep{Step: last.Pause, rec: s.rec}
-	pause.rec.StepID = pause.ID
-	pause.rec.Title = pause.Title
-	if err := r.runStep(ctx, pause); err != nil {
-		return err
-	}
-	return pausedError{clusterOf(s) + " is paused, because " + last.Host + " answers again"}
 }
 
 // fallenSilent returns the hosts that were reachable in v, and are not in now.

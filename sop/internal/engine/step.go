@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -75,7 +74,7 @@ func (r *run) awaitKeys(ctx context.Context, s numberedStep, scope view.Scope) e
 	extras := plan.StepExtrasOf(&s.Step)
 	areRead := func(v view.View) error {
 		if !view.HasReadPauseOf(v, extras.Prefix) {
-			return step.ErrScopesUnread
+			return recovery.ErrKeysUnread
 		}
 		return nil
 	}
@@ -143,7 +142,7 @@ func (r *run) decideRetry(ctx context.Context, s numberedStep, try int, outcome 
 		return false, fmt.Errorf("%s: %w: %w", s.Title, ctx.Err(), failure)
 	case outcome == plan.Postponed && try < MaxPostponedRetries:
 		pause := FirstRetryDelay << try
-		if err := r.recordWait(s, fmt.Sprintf("etcd answered %q: retrying in %v", failure, pause)); err != nil {
+		if err := r.recordWait(s, fmt.Sprintf("the answer was %q: retrying in %v", failure, pause)); err != nil {
 			return false, err
 		}
 		return true, wait.Sleep(ctx, pause)

@@ -17,7 +17,6 @@ type numberedStep struct {
 // runStages runs the steps of the plan, and checks the changes that are left unchecked after the last.
 func (r *run) runStages(ctx context.Context) error {
 	journal.AnnouncePlan(r.Journal, r.plan)
-	r.unstopped = map[string]error{}
 	ctx, stop := prefetchSnapshot(ctx, r.observer, r.plan, r.view)
 	defer stop()
 	for _, stage := range numberSteps(r.plan) {
@@ -71,7 +70,7 @@ func (r *run) runInOrder(ctx context.Context, all []numberedStep) error {
 			err = r.warn(warning + ": " + err.Error())
 		}
 		if err != nil {
-			return err
+			return r.asSetback(all[0].Step, err)
 		}
 		all = all[n:]
 	}
@@ -89,12 +88,6 @@ func countWithWarning(all []numberedStep, warning string) (n int) {
 // runNext runs the first of some steps, or the batch that begins with it. It returns how many those are.
 func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 	s := all[0]
-	if err := r.awaitLastPrimary(ctx, s); err != nil {
-		return 0, err
-	}
-	if pause := plan.StepExtrasOf(&s.Step).KeepsKey; pause != nil {
-		return 1, r.runKeyStep(ctx, s, r.keeper.keys[pause.Prefix])
-	}
 	nothingHasChanged := r.actedAt.IsZero()
 	if nothingHasChanged && needsOnlyBasicView(s.Step) && s.Until(r.view) == nil {
 		return 1, r.record(r.endRecord(s, journal.Skipped, 0))

@@ -55,6 +55,9 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 		if why == nil {
 			return v, nil
 		}
+		if errors.As(why, new(plan.FinalError)) {
+			return v, why
+		}
 		if fallen.ShouldGiveUp(why, looked) {
 			return v, fmt.Errorf("%s: %w", strings.TrimSpace(rec.Title+" "+rec.Host), r.withMemberLog(ctx, v, rec.Host, why))
 		}

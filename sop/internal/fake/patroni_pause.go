@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -55,9 +56,19 @@ func (m *Machine) runLoop(c *Cluster) {
 	case p.Down:
 	case holder == p.name:
 		m.Lead(c)
-	case holder == "":
+	case holder == "" && !p.HasNoFailover():
 		m.race(c)
 	}
+	if status := p.Pg.key("status"); p.Pg.Leader == m.Name {
+		c.Keys[status] = &mvccpb.KeyValue{Key: []byte(status), Value: fmt.Appendf(nil, `{"optime":%d}`, walEnd)}
+	}
+}
+
+// HasNoFailover reports whether Patroni has loaded that tag.
+func (p *patroniProcess) HasNoFailover() bool {
+	var loaded struct{ Tags struct{ NoFailover bool } }
+	_ = yaml.Unmarshal([]byte(p.Read), &loaded) // an invalid file has no tag
+	return loaded.Tags.NoFailover
 }
 
 // Lead makes the instance the primary, and attaches the leader key to a lease of its Patroni.
@@ -96,7 +107,7 @@ func (m *Machine) race(c *Cluster) {
 			continue
 		}
 		rival := other.Patroni
-		reports := rival.Pg == pg && !rival.Down && !rival.Silent && !rival.starting
+		reports := rival.Pg == pg && !rival.Down && !rival.Silent && !rival.starting && !rival.HasNoFailover()
 		if reports && (pg.Leader == other.Name || rival.Lacks < p.Lacks) {
 			return
 		}
@@ -164,7 +175,7 @@ func (m *Machine) runPausedLoop(c *Cluster) {
 	leader := string(c.Keys[pg.key("leader")].GetValue())
 	var failover struct{ Member string }
 	_ = json.Unmarshal(c.Keys[pg.key("failover")].GetValue(), &failover)
-	if failover.Member == p.name && leader == "" && !p.Down && !pg.Stuck {
+	if failover.Member == p.name && leader == "" && !p.Down && !pg.Stuck && !p.HasNoFailover() {
 		pg.Leader = m.Name
 		delete(c.Keys, pg.key("failover"))
 	}
@@ -240,7 +251,7 @@ func (m *Machine) startPostgres() {
 func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	p := m.Patroni
 	isInDataDir := func(file string) bool { return strings.HasPrefix(file, pgDataDir+"/") }
-	if p == nil || !slices.ContainsFunc(q.Files, isInDataDir) {
+	if p == nil || (p.IsEmpty && !p.On) || !slices.ContainsFunc(q.Files, isInDataDir) {
 		return
 	}
 	isPrimary := p.Pg.Leader == m.Name || p.Down && p.wasPrimary

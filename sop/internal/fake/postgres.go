@@ -72,6 +72,7 @@ type patroniProcess struct {
 	On            bool
 	Down          bool   // PostgreSQL is stopped
 	wasPrimary    bool   // when it stopped
+	IsEmpty       bool   // its data directory is, until Patroni runs
 	Broken        bool   // PostgreSQL cannot start
 	Disabled      bool   // its unit is disabled
 	KillMode      string // of its unit
@@ -87,6 +88,7 @@ type patroniProcess struct {
 	Upstream      string    // the host in its primary_conninfo
 	Unreachable   bool      // for the other hosts
 	Silent        bool      // its REST API does not respond
+	Deaf          bool      // it cannot read its file again
 	Read          string    // the configuration file as last read
 	hup           bool      // a reload is pending for the next loop
 	Phase         time.Time // start of the last loop; loops run every LoopWait
@@ -203,7 +205,7 @@ func (m *Machine) tickClients(now time.Time) {
 		p.follow(m.W, now)
 		for turn := p.Phase.Add(LoopWait); !turn.After(now); turn = turn.Add(LoopWait) {
 			p.Phase = turn
-			if p.hup {
+			if p.hup && !p.Deaf {
 				p.hup = false
 				p.Read = m.Text(config.PatroniPath)
 				if p.Pg.Upset != nil {
@@ -246,6 +248,7 @@ func (pg *Postgres) readLeaderKey(c *Cluster) {
 		case !m.On || m.Patroni == nil || m.Patroni.Pg != pg || !m.Patroni.On:
 		case m.Patroni.name == named:
 			pg.Leader = m.Name
+		case m.Patroni.HasNoFailover():
 		case best == nil || cmp.Or(m.Patroni.Behind-best.Patroni.Behind, m.Patroni.Lacks-best.Patroni.Lacks) <= 0:
 			best = m
 		}
@@ -386,6 +389,12 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 		}
 		m.Patroni.hup = !m.Patroni.starting
 		return nil
+	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Hangup:
+		if !m.Patroni.On {
+			return errors.New("No main process to kill")
+		}
+		m.Patroni.hup = true
+		return nil
 	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Start:
 		m.StartPatroni()
 		return nil
@@ -437,6 +446,9 @@ func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 			"xlog":                       map[string]any{"received_location": walEnd - p.Lacks, "replayed_location": 4000},
 			"patroni":                    map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
 		}
+		if p.HasNoFailover() {
+			page.(map[string]any)["tags"] = map[string]bool{"nofailover": true}
+		}
 		if p.Paused {
 			page.(map[string]any)["pause"] = true
 		}
@@ -466,10 +478,6 @@ func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 		seesKey := p.Pg.Races && c != nil && c.Keys[p.Pg.key("leader")] != nil
 		if (p.Pg.Leader == "" && !seesKey) || time.Since(p.Seen) > leaderTTL {
 			page.(map[string]any)["cluster_unlocked"] = true
-		}
-	case "/leader":
-		if c := m.W.clusterAt([]string{p.at}); c == nil || !m.holdsLeaderKey(c) {
-			return host.Reply{Status: 503}
 		}
 	case "/cluster":
 		if p.reachesEtcd(m.W) { // it reads etcd for this page

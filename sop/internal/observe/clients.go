@@ -34,7 +34,7 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		member.Extend(&need, c.Sources(h.Facts))
 		member.Extend(&need, host.Question{Units: c.RequiredUnits(h.Facts)})
 		if c.Kind == clients.Patroni && c.Unit != "" {
-			member.Extend(&need, holdQuestion(h, c.Unit))
+			member.Extend(&need, fenceQuestion(h, c.Unit))
 		}
 		if slices.ContainsFunc(plan.ClientEndpoints(h, c), hasHostName) {
 			need.Files = append(need.Files, view.HostsFile)
@@ -64,13 +64,13 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 	return more
 }
 
-// holdQuestion asks whether a run has stopped a Patroni, and if so for what that run has changed.
-func holdQuestion(h view.HostView, unit string) host.Question {
-	q := host.Question{Files: []string{view.HoldRecordPath(unit)}}
-	if hold := view.HoldOf(h, unit); hold.By != "" {
+// fenceQuestion asks whether a Patroni has a fence, and if it is stopped, for what that has changed.
+func fenceQuestion(h view.HostView, unit string) host.Question {
+	q := host.Question{Files: []string{view.FenceRecordPath(unit), view.PatroniStopRecordPath(unit)}}
+	if fence := view.FenceOf(h, unit); fence.Stopped {
 		q.Files = append(q.Files, view.StartBlockPath(unit))
 		q.Dirs = []string{path.Dir(view.StartBlockPath(unit))}
-		q.Units = hold.Units
+		q.Units = fence.Units
 	}
 	return q
 }

@@ -84,7 +84,7 @@ func (s *Observer) withLiveScopes(ctx context.Context, v view.View, prefixes []s
 
 func (s *Observer) readKeysOfScopes(ctx context.Context, voter Etcd, prefixes []string) ([]view.ScopeKeys, error) {
 	return readEach(ctx, s.Deadlines[plan.Calling], prefixes, func(ctx context.Context, prefix string) (view.ScopeKeys, error) {
-		return ReadScopeKeys(ctx, voter, prefix)
+		return readScopeKeys(ctx, voter, prefix)
 	})
 }
 

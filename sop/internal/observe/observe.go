@@ -62,6 +62,7 @@ func (s *Observer) newView() view.View {
 		Restoring:         s.run.Restores,
 		ReadsPostgresData: s.run.ReadsPostgresData,
 		OnlyRepairs:       s.run.OnlyRepairs,
+		FailedAttempts:    s.run.FailedAttempts,
 		BadDonors:         s.run.FailedDonors,
 		Survey:            s.survey.Load(),
 		DisabledRules:     s.rulesOff,

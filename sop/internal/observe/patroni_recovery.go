@@ -115,8 +115,8 @@ func (s *Observer) readPauseRecords(ctx context.Context, voter Etcd) ([]*mvccpb.
 	return slices.Concat(found...), err
 }
 
-// ReadScopeKeys reads the keys of one scope.
-func ReadScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKeys, error) {
+// readScopeKeys reads the keys of one scope.
+func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKeys, error) {
 	scope := view.ScopeKeys{Prefix: prefix, Keys: map[string]string{}}
 	keys, err := voter.KV().Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
@@ -125,11 +125,8 @@ func ReadScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKe
 	for _, kv := range keys.Kvs {
 		name := strings.TrimPrefix(string(kv.Key), scope.Prefix)
 		scope.Keys[name] = string(kv.Value)
-		switch name {
-		case "config":
+		if name == "config" {
 			scope.ConfigRevision = kv.ModRevision
-		case "leader":
-			scope.LeaderLease = kv.Lease
 		}
 	}
 	return scope, nil

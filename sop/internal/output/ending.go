@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/status/report"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -83,7 +84,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	for _, note := range plan.FormatNotes(o.Result.View, notes...) {
 		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
-	b.WriteString(o.leftBehindText(began, safety))
+	b.WriteString(o.leftBehindText(began, safety, causes))
 	b.WriteString(o.missingPrimariesText())
 	b.WriteString(textfmt.WrapText("", "  ", safety))
 	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
@@ -131,13 +132,16 @@ func (o Ending) currentPlanText() string {
 	return o.Result.Plan.Summary(o.Result.View, o.Waive...)
 }
 
-// leftBehindText names the stopped and the paused Patronis that the line about safety leaves out.
-func (o Ending) leftBehindText(began plan.Plan, safety string) string {
+// leftBehindText names the fences and the pauses that the line about safety leaves out.
+func (o Ending) leftBehindText(began plan.Plan, safety string, causes []diagnose.Diagnosed) string {
 	v := o.Result.View
 	if !view.ReadsPostgresData(v) {
 		return ""
 	}
-	left := slices.Concat(step.HeldPatronis(v), step.UnrecordedStops(began, v))
+	left := slices.Concat(step.FencesLeft(v), o.unseenFences(began))
+	if !slices.ContainsFunc(causes, func(d diagnose.Diagnosed) bool { return d.Rule.ID == diagnose.PostgresExcluded }) {
+		left = append(left, step.Exclusions(v)...)
+	}
 	if o.Err != nil {
 		left = append(left, step.PausesLeft(v)...)
 	}
@@ -148,6 +152,13 @@ func (o Ending) leftBehindText(began plan.Plan, safety string) string {
 		}
 	}
 	return b.String()
+}
+
+func (o Ending) unseenFences(began plan.Plan) []step.PostgresProblem {
+	if !o.Result.Changed {
+		return nil
+	}
+	return step.UnseenFences(slices.Concat(engine.EarlierStepsOf(o.Result), began.Steps()), o.Result.View)
 }
 
 // missingPrimariesText is for an etcd that accepts no writes. The line about safety is then only about etcd.
@@ -270,8 +281,8 @@ func (o Ending) safetyOfCluster(open []plan.Step) safety {
 	v, n := o.Result.View, o.Result.View.Votes()
 	down, risk, postgres := whyNotServing(v), cmp.Or(guard.DataRisk(v), guard.QuotaRisk(v)), o.postgresProblem()
 	switch {
-	case len(engine.RowsAtRiskOf(o.Result)) > 0:
-		return notSafe(strings.Join(engine.RowsAtRiskOf(o.Result), " "))
+	case len(engine.LostRowsOf(o.Result)) > 0:
+		return notSafe(strings.Join(engine.LostRowsOf(o.Result), " "))
 	case errors.Is(o.Err, engine.ErrUndecided):
 		return notSafe("a change was sent, and it is not yet known whether it took effect.")
 	case down == "" && o.Err == nil && risk != "":

@@ -29,6 +29,9 @@ func (o Ending) verdict(began plan.Plan, open []plan.Step) (line string, failure
 	if !ofCluster.isSafe || !o.observed() || o.expectsNoCluster() {
 		return ofCluster.text, nil
 	}
+	if len(o.unseenFences(began)) > 0 {
+		return notSafe("etcd is running, but a fence may be left; see above.").text, nil
+	}
 	duty := o.responsibility(began, open)
 	if duty.isEmpty() {
 		return ofCluster.text, nil

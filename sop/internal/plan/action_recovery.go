@@ -83,28 +83,14 @@ func (a ElectPrimary) ByHand(view.View) []string {
 
 // PausePatroni pauses a scope in the running cluster, and stores the record of that pause.
 type PausePatroni struct {
-	Prefix  string
-	By      string // see view.Pause
-	GivesUp string // the silent host whose loss the plan has announced; empty if there is none
+	Prefix string
+	By     string // see view.Pause
 }
 
 func (a PausePatroni) String() string { return "add the pause to " + a.Prefix + "config" }
 
 // ByHand implements Act.
 func (a PausePatroni) ByHand(view.View) []string { return []string{"patronictl pause --wait"} }
-
-// CorrectLeaderPosition gives the key "status" of a scope the position of the instance that is to lead. It is
-// no step of a plan: the engine sends it while it keeps the leader key.
-type CorrectLeaderPosition struct{ Prefix string }
-
-func (a CorrectLeaderPosition) String() string {
-	return "correct the leader's position in " + a.Prefix + "status"
-}
-
-// ByHand implements Act.
-func (a CorrectLeaderPosition) ByHand(view.View) []string {
-	return []string{"# by hand, maximum_lag_on_failover does not count the rows of the outage"}
-}
 
 // ResumePatroni ends the pause of a scope.
 type ResumePatroni struct{ Prefix string }
@@ -136,6 +122,16 @@ func (a AddClientUser) ByHand(view.View) []string {
 
 // ErrKeysChanged means that an action changed nothing, because Patroni's keys were no longer as it had read them.
 var ErrKeysChanged = errors.New("its keys have changed since they were read")
+
+// ErrPatroniBusy means that Patroni has rejected a request, because it is still at work on its own start of PostgreSQL.
+var ErrPatroniBusy = errors.New("its Patroni is busy")
+
+func judgeStart(err error) Outcome {
+	if errors.Is(err, ErrPatroniBusy) {
+		return Postponed
+	}
+	return judgeHostError(err)
+}
 
 func judgeKeyEdit(err error) Outcome {
 	if errors.Is(err, ErrKeysChanged) {

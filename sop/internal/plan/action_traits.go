@@ -103,7 +103,7 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActCompact, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
 	case ClearAlarm:
 		return ActionTraits{Kind: ActDisarmAlarm, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case ElectPrimary, RecordDivergence, CorrectLeaderPosition:
+	case ElectPrimary, RecordDivergence:
 		return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: judgeKeyEdit}
 	case PausePatroni:
 		return ActionTraits{Kind: ActPausePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
@@ -112,7 +112,7 @@ func declaredActionTraits(a Act) ActionTraits {
 	case AddClientUser:
 		return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
 	case StartPostgres: // Patroni answers once PostgreSQL runs, so a timeout is no failure
-		return ActionTraits{Kind: ActStartPostgres, Host: a.Host}
+		return ActionTraits{Kind: ActStartPostgres, Host: a.Host, ClassifyError: judgeStart}
 	case ChangeAuth:
 		return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
 	case CallEtcd:
@@ -147,6 +147,8 @@ func declaredActionTraits(a Act) ActionTraits {
 	case RenewCert:
 		return ActionTraits{Kind: ActIssueCert, Host: a.Host, FilesOnly: true}
 
+	case TagPatroni:
+		return declaredActionTraits(TellPatroni{a.Host})
 	case TellPatroni:
 		return ActionTraits{Kind: ActReloadPatroni, Host: a.Host, FilesOnly: true, Idempotent: true}
 	case ReloadForLogin:

@@ -33,7 +33,7 @@ var everyAction = []plan.Act{
 	plan.ChangeAuth{}, plan.RecordUsers{}, plan.EditSettings{}, plan.RecordCopies{}, plan.SaveSnapshot{Only: true},
 	plan.BringSnapshot{}, plan.NoteRestore{}, plan.BuildData{}, plan.ChangeCA{}, plan.EditTrust{}, plan.Resign{},
 	plan.Call{}, plan.CallEtcd{}, plan.RecordSeed{}, plan.SendSeededSnapshot{}, plan.RecordDivergence{}, plan.StartPostgres{},
-	plan.ElectPrimary{}, plan.PausePatroni{}, plan.CorrectLeaderPosition{}, plan.ResumePatroni{}, plan.AddClientUser{},
+	plan.ElectPrimary{}, plan.PausePatroni{}, plan.TagPatroni{}, plan.ResumePatroni{}, plan.AddClientUser{},
 }
 
 // notInDigest are the fields that differ between a review and its run.

@@ -23,11 +23,8 @@ type StepExtras struct {
 	WasStopped bool
 	// IfItFails is set if the run goes on after a failure of the step. It is the warning about that.
 	IfItFails string
-	// KeepsKey is set if the run keeps a leader key from its first step up to this one. It is the pause that the
-	// run makes if that is not enough.
-	KeepsKey *PausePatroni
-	// AwaitedPrimary is set if the step waits for a failover that gives up the rows of a silent host.
-	AwaitedPrimary *AwaitedPrimary
+	// HasAlternative is set if the run plans again after a failure of the step; see HasFailed.
+	HasAlternative bool
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

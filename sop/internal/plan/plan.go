@@ -54,8 +54,6 @@ type Plan struct {
 	clearance   Clearance
 	keepsQuorum bool // see ForbidOutage
 
-	awaitedHosts []string // see AwaitBefore
-
 	renderConf ConfRenderer // nil in a plan that no Runner has made
 }
 

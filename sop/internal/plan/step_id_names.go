@@ -75,6 +75,8 @@ const (
 	StepRemoveTarget         StepID = "remove-target"
 	StepWriteLeaderKeys      StepID = "write-leader-keys"
 	StepPausePatroni         StepID = "pause-patroni"
+	StepTagPatroni           StepID = "tag-patroni"
+	StepUntagPatroni         StepID = "untag-patroni"
 	StepRecordPatroniStop    StepID = "record-patroni-stop"
 	StepStopPatroni          StepID = "stop-patroni"
 	StepRecordPatroniStart   StepID = "record-patroni-start"

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -22,26 +21,16 @@ func TestACopyHoldsUpNoRepair(t *testing.T) {
 		s.silencePrimaries()
 		s.replica().Patroni.Down = true
 		s.replica().Patroni.Processes = "worker basebackup 9\nserver none 0"
-		isRefused := func(p plan.Procedure) (plan.Plan, bool) {
+		for _, p := range []plan.Procedure{pausePatroni, startAll} {
 			pl, v, err := s.admin().Runner.Explain(s.T.Context(), p)
 			require.NoError(s.T, err)
 			for _, need := range pl.Needs {
-				if need.Name == safeguard.PatroniBusy && need.Holds(v) != nil {
-					return pl, true
-				}
+				require.NoError(s.T, need.Holds(v))
 			}
-			return pl, false
+			require.Contains(s.T, hostsWithStep(pl, plan.StepTagPatroni), fake.PgHosts[0])
+			require.NotContains(s.T, hostsWithStep(pl, plan.StepStopPatroni), fake.PgHosts[0])
+			require.NotContains(s.T, hostsWithStep(pl, plan.StepRestartPatroni), fake.PgHosts[0])
 		}
-
-		_, refused := isRefused(pausePatroni)
-		require.True(s.T, refused, "nothing would keep that replica from being promoted during a repair by hand")
-
-		pl, refused := isRefused(startAll)
-		require.False(s.T, refused)
-		require.Len(s.T, hostsWithStep(pl, plan.StepPausePatroni), 2)
-		require.NotContains(s.T, hostsWithStep(pl, plan.StepStopPatroni), fake.PgHosts[0])
-		require.NotContains(s.T, hostsWithStep(pl, plan.StepRestartPatroni), fake.PgHosts[0])
-		require.Contains(s.T, strings.Join(plan.QuestionOf(pl), ""), "so its Patroni is not stopped")
 	})
 }
 
@@ -54,7 +43,7 @@ func TestARunAnswersOnlyForThePatronisThatItStops(t *testing.T) {
 		require.NoError(s.T, err)
 		stopsIt := func(each plan.Step) bool { return each.ID == plan.StepStopPatroni && each.Host == s.replica().Name }
 		require.True(s.T, slices.ContainsFunc(pl.Steps(), stopsIt))
-		require.Empty(s.T, step.UnrecordedStops(pl, v))
+		require.Empty(s.T, step.UnseenFences(pl.Steps(), v))
 	})
 }
 

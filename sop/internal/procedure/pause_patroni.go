@@ -17,7 +17,7 @@ import (
 )
 
 // PausePatroni keeps a PostgreSQL cluster from promoting a replica during a repair by hand. Unlike patronictl, it
-// needs no Patroni that reaches etcd. If etcd accepts no writes, it stops the Patronis that may lack rows instead.
+// needs no Patroni that reaches etcd. If etcd accepts no writes, it fences the instances that may lack rows instead.
 // StartCluster undoes both.
 type PausePatroni struct {
 	Scope string // Patroni's name of the cluster
@@ -43,17 +43,30 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: votersWithoutLeader(v)}
 	var returns []recovery.Return
 	for _, s := range scopes {
-		r, err := s.PauseOnRequest(v)
-		if err != nil {
-			return plan.Plan{}, err
-		}
+		r := s.PauseOnRequest(v)
 		returns = append(returns, r)
-		pl.Reached = append(slices.Clip(pl.Reached), step.CanHoldPatronis(r))
-		if recovery.AcceptsWrites(v) {
+		if len(r.RunningUnfenced()) > 0 {
+			pl.Needs = append(slices.Clip(pl.Needs), step.CanFence(r))
+			pl.Reached = pl.Needs
+		}
+		if r.Precaution == recovery.Fence {
+			addStages(&pl, stageIfAny("check the fences", failForSilentRivals(v, r)...)...)
+		} else if recovery.AcceptsWrites(v) {
 			addStages(&pl, stage("wait for Patroni", waitForPause(v, s)))
 		}
 	}
-	addPrecautions(&pl, v, string(advice.TargetPausePatroni), returns)
+	var steps []plan.Step
+	for _, r := range returns {
+		if r.NeedsRoot() && r.Precaution != recovery.PauseFirst {
+			continue // see warnOfUnreadInstances
+		}
+		if r.Precaution == recovery.PauseFirst {
+			announceChoice(&pl, v, r.Paused)
+		}
+		announceFences(&pl, v, r)
+		steps = append(steps, step.BeforeRepair(v, r, plan.TargetOf(p))...)
+	}
+	pl.Stages = slices.Concat(precautionStage("keep Patroni from promoting a replica", steps), pl.Stages)
 	warnOfUnreadInstances(&pl, v)
 	notes := plan.NotesOf(pl)
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
@@ -86,6 +99,21 @@ func (p PausePatroni) scopes(v view.View) (named []recovery.Scope, err error) {
 	}.Build()
 }
 
+// failForSilentRivals returns a step that fails, if a silent host makes the scope unsafe. It is no safeguard of the
+// plan, because the other instances need their fences all the same.
+func failForSilentRivals(v view.View, r recovery.Return) []plan.Step {
+	check := step.NoSilentRival(r)
+	why := plan.UnwaivedError(check, check.Holds(v), view.ExtrasOf(&v).WaivedSafeguards)
+	if why == nil {
+		return nil
+	}
+	return []plan.Step{{
+		ID:    plan.StepWaitPatroni,
+		Title: "fail, because a host of " + r.Name() + " does not answer and cannot be fenced",
+		Until: func(v view.View) error { return plan.FinalError{Err: plan.AsRefusal(v, check, why)} },
+	}}
+}
+
 func waitForPause(v view.View, planned recovery.Scope) plan.Step {
 	return plan.Reading(plan.Step{
 		ID:    plan.StepWaitPatroni,
@@ -93,7 +121,7 @@ func waitForPause(v view.View, planned recovery.Scope) plan.Step {
 		Until: func(v view.View) error {
 			s, exists := recovery.LiveScope(v, planned.Prefix)
 			if !exists {
-				return step.ErrScopesUnread
+				return recovery.ErrKeysUnread
 			}
 			for _, i := range s.Instances {
 				if i.Answers() && s.UsesEtcd(v, i) && !i.Status.Paused {
@@ -112,13 +140,8 @@ func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Paused) {
 		announce(pl, v, alreadyPausedWarning(s.Name()))
 	}
 	if !recovery.AcceptsWrites(v) {
-		plan.WarnOfFollowUp(pl, v, advice.Notef("etcd cannot store a pause now, so Patronis of %s are stopped instead. "+
-			"Do not start them by hand", s.Name()).In(s.Name()))
-		if rivals := s.SilentRivals(); len(rivals) > 0 {
-			plan.WarnOfFollowUp(pl, v, advice.Notef("the Patronis of %s on %s cannot be stopped, because those hosts do "+
-				"not answer. Until a pause is stored, the first to reach etcd can promote an instance that lacks rows. "+
-				"So bring the last primary's host back before the others", s.Name(), strings.Join(rivals, ", ")).In(s.Name()))
-		}
+		announce(pl, v, advice.Notef("etcd cannot store a pause now, so instances of %s are fenced instead",
+			s.Name()).In(s.Name()))
 		return
 	}
 	for _, i := range s.Instances {

@@ -2,9 +2,6 @@ package procedure_test
 
 import (
 	"context"
-	"errors"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,17 +12,17 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 )
 
-// withOneSlowCluster runs a test in an outage in which only pg-test needs its Patronis stopped. Its primary runs
-// without Patroni. For pg-sync it is enough to start the last primary's Patroni, and to keep the leader key.
+// withOneSlowCluster runs a test in an outage in which only pg-test needs a Patroni stopped, because its replica may
+// have the leader key. For pg-sync a tag is enough.
 func withOneSlowCluster(t *testing.T, name string, test func(s site)) {
 	inOutage(t, name, stopAllMembers, func(s site) {
 		s.primary().Patroni.On = false
+		s.replica().Patroni.Upstream = ""
 		s.CutPower(s.postgresOn(syncHosts[0]))
 		s.World.Machines[syncHosts[1]].Patroni.On = false
 		test(s)
@@ -52,12 +49,8 @@ func TestASlowStopDelaysOnlyItsOwnCluster(t *testing.T) {
 		op := s.Operator()
 		var isOtherBack atomic.Bool
 		op.On = func(r journal.Record) {
-			isOver := r.State == journal.Done || r.State == journal.Skipped
-			if r.StepID == plan.StepWaitPrimary && isOver {
+			if r.StepID == plan.StepUntagPatroni {
 				isOtherBack.Store(true)
-			}
-			if r.StepID == plan.StepRecordDivergence {
-				require.True(s.T, isOtherBack.Load(), "the rule is applied after the stop")
 			}
 		}
 		slowStop(op, s.replica(), "stop-sigterm", func() bool { return !isOtherBack.Load() })
@@ -70,7 +63,8 @@ func TestASlowStopDelaysOnlyItsOwnCluster(t *testing.T) {
 			slowStop(op, s.replica(), state, func() bool { return true })
 			atFirstStart(op, func() { require.Fail(s.T, "etcd is started") })
 			_, err := op.Do(p)
-			require.ErrorContains(s.T, err, "Patroni of pg-test-1 on "+s.replica().Name+" runs")
+			require.Error(s.T, err)
+			require.Contains(s.T, oneLine(op.Transcript()), "Patroni of pg-test-1 on "+s.replica().Name+" runs")
 		})
 	}
 	waits("etcd waits while ExecStop runs, because Patroni has no signal yet", "stop", startAll)
@@ -84,9 +78,9 @@ func TestThePrecautionsOfAllClustersRunAtOnce(t *testing.T) {
 		op.On = func(r journal.Record) {
 			hasBegun[r.StepID] = true
 			if r.StepID == plan.StepStopPatroni && r.State == journal.Done {
-				require.True(s.T, hasBegun[plan.StepStartPatroni])
+				require.True(s.T, hasBegun[plan.StepTagPatroni])
 			}
-			if r.StepID == plan.StepStartPatroni && r.State == journal.Done {
+			if r.StepID == plan.StepTagPatroni && r.State == journal.Done {
 				require.True(s.T, hasBegun[plan.StepRecordPatroniStop])
 			}
 		}
@@ -114,22 +108,15 @@ func TestAHostThatDiesWhilePatronisAreStopped(t *testing.T) {
 		return op
 	}
 	for _, id := range []plan.StepID{plan.StepRecordPatroniStop, plan.StepStopPatroni} {
-		withOneSlowCluster(t, "ends the repair only for its cluster, at "+string(id), func(s site) {
+		withOneSlowCluster(t, "the run goes on under a pause, at "+string(id), func(s site) {
 			op := dying(s, id)
-			var asked []string
-			op.Runner.Ask = func(changes []string) error {
-				asked = append(asked, changes...)
-				return nil
-			}
 			began := time.Now()
 			atFirstStart(op, func() { require.Less(s.T, time.Since(began), op.Site.Deadlines[plan.Starting]/2) })
 			result, err := op.Do(startAll)
-			require.ErrorAs(s.T, err, new(engine.PostgresError))
+			require.NoError(s.T, err)
 			require.Equal(s.T, syncHosts[1], s.otherLeader())
-			require.Contains(s.T, s.key("/pg/pg-test/config"), `"pause"`)
-			require.Contains(s.T, strings.Join(asked, ""), "If that Patroni still runs")
-			require.Regexp(s.T, "stopped answering before its Patroni of pg-test.*may have blocked its start.*NOT safe.*pg-test is left paused",
-				oneLine(op.Printed(startAll, result, err)))
+			require.Len(s.T, hostsWithStep(result.Plan, plan.StepPausePatroni), 1)
+			require.Contains(s.T, oneLine(op.Printed(startAll, result, err)), "may still be fenced")
 
 			s.replica().Reach = true
 			s.replica().StartPatroni()
@@ -137,17 +124,9 @@ func TestAHostThatDiesWhilePatronisAreStopped(t *testing.T) {
 			s.requireAllRows()
 		})
 	}
-	withOneSlowCluster(t, "the user does not accept the risk", func(s site) {
-		op := dying(s, plan.StepStopPatroni)
-		declined := errors.New("no")
-		op.Runner.Ask = func([]string) error { return declined }
-		atFirstStart(op, func() { require.Fail(s.T, "etcd is started") })
-		_, err := op.Do(startAll)
-		require.ErrorIs(s.T, err, declined)
-	})
 	withOneSlowCluster(t, "pausePatroni fails", func(s site) {
 		_, err := dying(s, plan.StepStopPatroni).Do(pausePatroni)
-		require.ErrorContains(s.T, err, "stopped answering")
+		require.ErrorContains(s.T, err, "pg-test is not safe")
 	})
 	withOneSlowCluster(t, "it is only away for a moment", func(s site) {
 		op := s.Operator()
@@ -158,17 +137,5 @@ func TestAHostThatDiesWhilePatronisAreStopped(t *testing.T) {
 		atFirstStart(op, func() { require.False(s.T, s.replica().Patroni.On) })
 		s.MustAs(op, startAll)
 		s.requireAllRows()
-	})
-	withOneSlowCluster(t, "a host that answers and does not stop keeps etcd down", func(s site) {
-		s.World.Hazards = func(where, what string) fake.Fault {
-			if where == s.replica().Name && slices.Contains(strings.Fields(what), "stop") {
-				return fake.Fault{Err: errors.New("Access denied")}
-			}
-			return fake.Fault{}
-		}
-		op := s.Operator()
-		atFirstStart(op, func() { require.Fail(s.T, "etcd is started") })
-		_, err := op.Do(startAll)
-		require.ErrorContains(s.T, err, "Access denied")
 	})
 }

@@ -44,7 +44,7 @@ func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 
 // NeedsPostgresData reports whether FullPlan depends on Patroni's keys and on the data directories.
 func NeedsPostgresData(p plan.Procedure, v view.View) bool {
-	if recovery.HasBegun(v, targetOf(p)) {
+	if recovery.HasBegun(v, plan.TargetOf(p)) {
 		return true
 	}
 	if !recovery.MayNeedPrecaution(v) {
@@ -54,13 +54,8 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 	return err == nil && repairBy(p, pl, v).GivesEtcdBack(v)
 }
 
-func targetOf(p plan.Procedure) string {
-	target := plan.TargetOf(p)
-	return target
-}
-
 func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
-	repair := recovery.Repair{Target: targetOf(p)}
+	repair := recovery.Repair{Target: plan.TargetOf(p)}
 	for _, s := range plan.PendingSteps(pl, v) {
 		t := plan.TraitsOfAction(s.Act)
 		if t.FoundsCluster || (t.AddsMember && len(v.Alarms()) == 0) {
@@ -120,28 +115,32 @@ func hostsStartedBy(pl plan.Plan) (hosts []string) {
 
 // addPrecautions begins a plan with the steps that come before a repair, and returns those that follow it.
 func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recovery.Return) (after []plan.Step) {
-	var before []plan.Step
+	var fences, starts []plan.Step
 	for _, r := range returns {
 		if r.NeedsRoot() && r.Precaution != recovery.PauseFirst {
 			continue // see warnOfUnreadInstances
 		}
 		announceReturn(pl, v, r)
-		plan.AwaitBefore(pl, r.HostsToAwait(v, target)...)
-		if len(r.Hold) > 0 {
-			pl.Needs = append(slices.Clip(pl.Needs), step.CanHoldPatronis(r))
+		if len(r.RunningUnfenced()) > 0 {
+			pl.Needs = append(slices.Clip(pl.Needs), step.CanFence(r))
 		}
-		owner := target // the records name the command that has asked for a stop or a pause
-		if r.Precaution == recovery.KeepPause {
-			owner = string(advice.TargetPausePatroni)
-		}
-		before = append(before, step.BeforeRepair(v, r, owner)...)
-		after = append(after, step.AfterRepair(v, r, owner)...)
+		fences = append(fences, step.BeforeRepair(v, r, target)...)
+		starts = append(starts, step.StartBeforeRepair(v, r)...)
+		after = append(after, step.AfterRepair(v, r, target)...)
 	}
-	for n := range before {
-		plan.StepExtrasOf(&before[n]).IsPrecaution = true
-	}
-	pl.Stages = slices.Concat(stageIfAny("keep Patroni from promoting a replica", before...), pl.Stages)
+	pl.Stages = slices.Concat(
+		precautionStage("keep Patroni from promoting a replica", fences),
+		precautionStage("start Patroni", starts),
+		pl.Stages,
+	)
 	return after
+}
+
+func precautionStage(title string, steps []plan.Step) []plan.Stage {
+	for n := range steps {
+		plan.StepExtrasOf(&steps[n]).IsPrecaution = true
+	}
+	return stageIfAny(title, steps...)
 }
 
 func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
@@ -149,23 +148,30 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 	case r.Resumes():
 		announceChoice(pl, v, r.Paused)
 		warnOfKillMode(pl, v, r)
-	case r.Precaution == recovery.LeaveToPatroni:
-		inform(pl, v, r.Paused, "left to Patroni, because no instance lacks rows", r.DescribeWithoutPause())
-	case r.Precaution == recovery.KeepKey:
-		inform(pl, v, r.Paused, "the leader key is kept until the instance with the "+
-			"most WAL is ready", r.DescribeWithoutPause())
-	case r.Precaution == recovery.KeepPause:
-		announce(pl, v, advice.Notef("%s will stay paused, as pausePatroni has asked: %s does not answer, "+
-			"and may have rows that the other instances lack", r.Name(), r.AwaitedOnRequest()).In(r.Name()))
+	case r.Precaution == recovery.Fence && r.HasFences():
+		inform(pl, v, r.Paused, "the instance that has the WAL of all others is chosen", r.DescribeWithoutPause(v))
+		announceExclusions(pl, v, r.Paused)
+	case r.Precaution == recovery.Fence:
+		inform(pl, v, r.Paused, "left to Patroni, because no instance lacks rows", r.DescribeWithoutPause(v))
 	case r.WillStayDown(v):
 		announce(pl, v, advice.Notef("%s will stay down: a user has paused its Patroni, and its primary is not running",
 			r.Name()).In(r.Name()))
 	}
-	for _, i := range r.Hold {
-		const summary = "the Patronis that could promote a replica will be stopped until etcd can store a pause"
-		detail := advice.NoteOn(i.Host, "%s: Patroni of %s will be stopped until etcd can store a pause, because it "+
-			"could promote its instance without the last rows", r.Name(), i)
-		announce(pl, v, detail.In(r.Name()).Routine(summary))
+	if r.Precaution != recovery.NoPrecaution {
+		announceSilentPrimary(pl, v, r.Paused)
+	}
+	announceFences(pl, v, r)
+}
+
+func announceFences(pl *plan.Plan, v view.View, r recovery.Return) {
+	for _, line := range r.DescribeFences() {
+		note := advice.NewNote(r.Name() + ": " + line).In(r.Name()).As(advice.Information)
+		announce(pl, v, note.Routine("the instances that may lack rows are fenced until there is a primary"))
+	}
+	for _, i := range r.Tag {
+		plan.Warn(pl, v, step.ReloadWarnings(v, i.Host)...)
+	}
+	for _, i := range r.Stop {
 		if units := step.UnitsStoppedWith(v, i); len(units) > 1 {
 			const summary = "other units are stopped and started together with Patroni"
 			detail := advice.NoteOn(i.Host, "%s: these units on %s are stopped and started together with Patroni: %s",
@@ -173,11 +179,25 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 			announce(pl, v, detail.In(r.Name()).Routine(summary))
 		}
 	}
-	if r.Risk != "" {
-		risk := r.Name() + ": " + r.Risk
-		announce(pl, v, advice.NewNote(risk).In(r.Name()))
-		plan.AskBefore(pl, append(slices.Clip(plan.QuestionOf(*pl)), risk))
+}
+
+// announceSilentPrimary says what becomes of the rows that only a silent last primary has.
+func announceSilentPrimary(pl *plan.Plan, v view.View, p recovery.Paused) {
+	last, isSilent := p.SilentLastPrimary()
+	var outcome string
+	switch {
+	case !isSilent:
+		return
+	case recovery.HasWaiver(v, last):
+		outcome = "Your waiver gives up the rows that only it has"
+	case p.MayFailOverUnasked(v):
+		outcome = "If a synchronous standby can be read, a replica is promoted. " +
+			"Rows that were committed with synchronous_commit=local or off may then be lost"
+	default:
+		outcome = "No replica is promoted without your consent"
 	}
+	announce(pl, v, advice.Notef("%s: %s cannot be read, and may have been the last primary. %s",
+		p.Name(), last, outcome).In(p.Name()))
 }
 
 // warnOfKillMode names a primary whose Patroni has lost etcd during the pause, and cannot be restarted safely.
@@ -199,8 +219,8 @@ func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
 	}
 	for _, p := range step.PatroniClusters(v) {
 		if p.Leader == "" && slices.ContainsFunc(p.Hosts, isHidden) {
-			const summary = "no primary is reported, so the run may stop or pause Patronis, which only -plan -sudo shows"
-			announce(pl, v, advice.Notef("%s reports no primary, so the run may stop or pause its Patronis; "+
+			const summary = "no primary is reported, so the run may fence or pause Patronis, which only -plan -sudo shows"
+			announce(pl, v, advice.Notef("%s reports no primary, so the run may fence or pause its Patronis; "+
 				"only -plan -sudo shows those steps", p.Name).In(p.Name).Routine(summary))
 		}
 	}

@@ -118,7 +118,7 @@ func (s site) requireAllRows(note ...any) {
 	s.requireBack(note...)
 	for _, h := range slices.Concat(fake.PgHosts, syncHosts) {
 		require.True(s.T, s.World.Machines[h].Patroni.On, note...)
-		require.NotContains(s.T, s.World.Machines[h].Files, view.HoldRecordPath(config.PatroniUnit), note...)
+		require.NotContains(s.T, s.World.Machines[h].Files, view.FenceRecordPath(config.PatroniUnit), note...)
 		require.NotContains(s.T, s.World.Machines[h].Files, view.StartBlockPath(config.PatroniUnit), note...)
 	}
 }
@@ -186,75 +186,48 @@ func TestRepairsKeepAllRows(t *testing.T) {
 	})
 }
 
-func TestWhichPatronisARepairStops(t *testing.T) {
-	row := func(name string, change func(s site), asked string, stopped ...string) {
+func TestWhichFencesARepairSets(t *testing.T) {
+	row := func(name string, change func(s site), want string) {
 		inOutage(t, name, stopAllMembers, func(s site) {
 			change(s)
 			pl, _, err := s.Operator().Runner.Explain(s.T.Context(), startAll)
 			require.NoError(s.T, err)
-			require.ElementsMatch(s.T, stopped, hostsWithStep(pl, plan.StepStopPatroni))
-			require.Len(s.T, hostsWithStep(pl, plan.StepPausePatroni), min(1, len(stopped)))
-			require.Regexp(s.T, asked, strings.Join(plan.QuestionOf(pl), ""))
+			roles := map[string]string{s.replica().Name: " replica", s.primary().Name: " primary"}
+			var steps []string
+			for _, id := range []plan.StepID{plan.StepTagPatroni, plan.StepStopPatroni, plan.StepPausePatroni} {
+				for _, h := range hostsWithStep(pl, id) {
+					steps = append(steps, strings.TrimSuffix(string(id), "-patroni")+roles[h])
+				}
+			}
+			require.Equal(s.T, want, strings.Join(steps, ", "))
+			require.Empty(s.T, plan.QuestionOf(pl))
 		})
 	}
-	const nothing = "^$"
-	replica := fake.PgHosts[0]
 	demoted := func(then func(s site)) func(s site) {
 		return func(s site) {
 			s.Demote(s.primary().Patroni.Pg)
 			then(s)
 		}
 	}
-	row("the primary runs", func(site) {}, nothing)
-	row("its Patroni is dead", func(s site) { s.primary().Patroni.On = false }, nothing, replica)
+	row("the primary runs", func(site) {}, "")
+	row("its Patroni is dead", func(s site) { s.primary().Patroni.On = false }, "tag replica")
 	row("its Patroni only answers the replica", func(s site) {
 		s.primary().Patroni.Silent = true
 		s.primary().Patroni.Pg.Failsafe = true
-	}, "may run as the primary")
-	row("its host is silent, and the replica streams", func(s site) { s.primary().Reach = false }, "still hears from a primary")
-	row("no Patroni answers", func(s site) {
-		s.primary().Patroni.Silent = true
-		s.replica().Patroni.Silent = true
-	}, "may run as the primary")
-	row("it is demoted", demoted(func(site) {}), nothing)
-	row("they have diverged", demoted(func(s site) { s.replica().Patroni.OtherRecords = true }), nothing, fake.PgHosts...)
-	row("the last primary's host is off", demoted(func(s site) { s.primary().PowerOff() }), "only "+fake.PgHosts[1]+" has are lost")
-	row("the replica's host is off", demoted(func(s site) { s.replica().PowerOff() }), nothing)
+	}, "tag replica")
+	row("its host is silent, and the replica streams", func(s site) { s.primary().Reach = false }, "tag replica")
+	row("it is demoted", demoted(func(site) {}), "tag replica")
+	row("they have diverged", demoted(func(s site) { s.replica().Patroni.OtherRecords = true }), "stop replica, stop primary, pause")
+	row("the last primary's host is off", demoted(func(s site) { s.primary().PowerOff() }), "tag replica")
+	row("the replica's host is off", demoted(func(s site) { s.replica().PowerOff() }), "pause")
 	row("the replica's host is silent, and the primary is stopped", func(s site) {
 		s.primary().StopPatroni()
 		s.replica().Reach = false
-	}, "If a Patroni runs there")
+	}, "stop primary, pause")
 	row("all Patronis are stopped", func(s site) {
 		s.primary().StopPatroni()
 		s.replica().StopPatroni()
-	}, nothing)
-}
-
-// A failed repair leaves a Patroni stopped, and the user brings etcd and the primary back by hand.
-func TestReleaseNamesTheRowsThatPatroniMayRemove(t *testing.T) {
-	testenv.Slow(t)
-	for _, hasDiverged := range []bool{true, false} {
-		inOutage(t, fmt.Sprint("diverged=", hasDiverged), loseKeysAndQuorum, func(s site) {
-			s.primary().StopPatroni()
-			s.KillAtNth(startAll, "start etcd", 1)
-			require.False(s.T, s.replica().Patroni.On)
-			s.primary().StartPatroni()
-			for _, h := range fake.Hosts[:2] {
-				s.OnHost(h, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
-			}
-			time.Sleep(time.Minute)
-			s.World.Tick()
-			require.Equal(s.T, s.primary().Name, s.leader())
-			s.replica().Patroni.OtherRecords = hasDiverged
-
-			question := oneLine(strings.Join(plan.QuestionOf(plannedBy(s.Rig, s.Operator(), startCluster)), ""))
-			if hasDiverged {
-				require.Regexp(s.T, "pg-test-1.* may have rows .* cp -aLT /pg/data", question)
-			} else {
-				require.Empty(s.T, question)
-			}
-		})
-	}
+	}, "")
 }
 
 func TestRepairThatCannotEndTheOutageStopsNoPatroni(t *testing.T) {
@@ -293,7 +266,7 @@ func TestRepairInSpecialCases(t *testing.T) {
 	testenv.Slow(t)
 	inOutage(t, "the silent Patroni of a running primary is not restarted", stopAllMembers, func(s site) {
 		s.primary().Patroni.Silent = true
-		require.Contains(s.T, oneLine(s.Ending(startAll)), "does not answer")
+		s.Must(startAll)
 		require.Equal(s.T, s.primary().Name, s.leader())
 		require.Zero(s.T, s.primary().Patroni.Restarts)
 	})
@@ -319,13 +292,15 @@ func TestRepairInSpecialCases(t *testing.T) {
 		require.JSONEq(s.T, syncConfig, s.key("/pg/pg-sync/config"))
 		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
 	})
-	inOutage(t, "a primary that starts in the meantime prevents the stop", loseKeysAndQuorum, func(s site) {
+	inOutage(t, "a primary that starts in the meantime prevents the stop", stopAllMembers, func(s site) {
+		s.replica().Patroni.Upstream = "" // so it may have the leader key
 		s.Demote(s.primary().Patroni.Pg)
 		op := s.Operator()
 		op.Runner.Point = func(engine.Point) { s.primary().Patroni.Pg.Leader = s.primary().Name }
-		_, err := op.Do(startAll)
-		require.ErrorContains(s.T, err, "runs as the leader")
-		require.True(s.T, s.replica().Patroni.On)
+		s.MustAs(op, startAll)
+		require.Contains(s.T, oneLine(op.Transcript()), "runs as the leader")
+		require.Zero(s.T, s.replica().Patroni.Restarts)
+		s.requireAllRows()
 	})
 	inOutage(t, "a lockout has only just begun", func(site) {}, func(s site) {
 		lockPatroniOut(s)
@@ -387,8 +362,9 @@ func TestAPauseEndsWithAPrimary(t *testing.T) {
 		s.requireAllRows()
 	})
 	row("a failed repair names the stop", func(s site) {
+		s.replica().Patroni.Deaf = true
 		s.World.Starts = func(*fake.Machine) bool { return false }
-		require.Regexp(s.T, "has stopped Patroni of pg-test-1 .* startCluster", oneLine(s.Ending(startAll)))
+		require.Regexp(s.T, "has fenced pg-test-1 .* Patroni is stopped there.* startCluster", oneLine(s.Ending(startAll)))
 	})
 	row("it also names one without a record", func(s site) {
 		fails(s, s.replica(), "/etc/systemd/system")
@@ -417,17 +393,14 @@ func TestWhichSilentHostsARepairWaitsFor(t *testing.T) {
 	}
 	type keys = map[string]string
 	const nobody = ""
-	replica, primary := fake.PgHosts[0], fake.PgHosts[1]
+	primary := fake.PgHosts[1]
 	row("a replica", site.replica, nil, primary)
 	row("a replica that was promoted", site.replica, keys{"history": `[[1,4000,"no recovery target"]]`}, nobody)
 	row("a replica that has the leader key", site.replica, keys{"leader": "pg-test-1"}, nobody)
 	row("a replica, and the primary has lost WAL", site.replica, keys{"status": `{"optime":6000}`}, nobody)
 	row("a replica, and etcd has no position", site.replica, keys{"status": `{}`}, nobody)
-	row("the primary", site.primary, nil, replica)
-	row("the primary, and the replica lags too far", site.primary, keys{"config": `{"maximum_lag_on_failover":1}`}, nobody)
+	row("the primary", site.primary, nil, nobody)
 	row("the primary, and the replica is not synchronous", site.primary, keys{"config": syncConfig}, nobody)
-	row("the primary, and the replica is synchronous", site.primary,
-		keys{"config": syncConfig, "sync": `{"leader":"pg-test-1","sync_standby":"pg-test-1"}`}, replica)
 }
 
 func TestPauseWhileTheKeyIsAheadOfThePrimary(t *testing.T) {
@@ -461,7 +434,7 @@ func TestPausePatroni(t *testing.T) {
 			repair(s)
 			time.Sleep(time.Minute)
 			_, status := s.Status(s.newAdminHost())
-			require.Regexp(s.T, `(?s)postgres-left-paused.*startCluster`, status)
+			require.Regexp(s.T, `(?s)postgres-(left-paused|fenced).*startCluster`, status)
 			s.MustAs(s.newAdminHost(), startCluster)
 			s.requireAllRows()
 		})
@@ -469,7 +442,9 @@ func TestPausePatroni(t *testing.T) {
 	byHand("a lockout", lockPatroniOut, func(s site) { s.Etcd().Auth = false })
 	byHand("an alarm", raiseNoSpace, func(s site) { clear(s.Etcd().Alarms) })
 	inOutage(t, "a primary without etcd", stopAllMembers, func(s site) {
-		require.Contains(s.T, s.Refusal(s.Operator(), pausePatroni, safeguard.PatroniPaused).Found, "runs as the leader")
+		s.Must(pausePatroni)
+		require.True(s.T, s.replica().Patroni.On && s.replica().Patroni.HasNoFailover())
+		require.Equal(s.T, s.primary().Name, s.leader())
 	})
 	t.Run("a healthy cluster", func(t *testing.T) {
 		onSite(t, func(s site) {
@@ -489,9 +464,20 @@ func TestPausePatroni(t *testing.T) {
 	})
 }
 
-func TestHeldPatronis(t *testing.T) {
+// setPermanentSlots makes a stop the fence of the replica.
+func (s site) setPermanentSlots() {
+	const withSlots = `{"slots":{"backup":{"type":"physical"}}}`
+	for _, c := range s.World.Clusters {
+		c.Keys["/pg/pg-test/config"] = keyValue("/pg/pg-test/config", withSlots)
+	}
+	s.primary().Patroni.Config = withSlots
+	s.replica().Patroni.Config = withSlots
+}
+
+func TestStoppedPatronis(t *testing.T) {
 	testenv.Slow(t)
 	inOutage(t, "one that a person had stopped cannot start, and is not started", raiseNoSpace, func(s site) {
+		s.setPermanentSlots()
 		s.primary().StopPatroni()
 		s.replica().StopPatroni()
 		s.Must(pausePatroni)
@@ -500,7 +486,8 @@ func TestHeldPatronis(t *testing.T) {
 		s.Must(startCluster)
 		require.False(s.T, s.replica().Patroni.On)
 		s.replica().StartPatroni()
-		s.requireAllRows()
+		require.True(s.T, s.replica().Patroni.On)
+		require.Equal(s.T, s.primary().Name, s.leader())
 	})
 	inOutage(t, "the repair is to switch the primary's host on", raiseNoSpace, func(s site) {
 		s.primary().StopPatroni()
@@ -513,6 +500,7 @@ func TestHeldPatronis(t *testing.T) {
 		s.requireAllRows()
 	})
 	inOutage(t, "a unit that stops with Patroni is started again", stopAllMembers, func(s site) {
+		s.setPermanentSlots()
 		s.primary().StopPatroni()
 		s.replica().Reloaded = map[string]host.Unit{
 			config.PatroniUnit:    {Dependents: []host.Dependent{{Name: config.VIPManagerUnit, Runs: true}, {Name: "idle.service"}}},
@@ -594,7 +582,7 @@ func TestRepairsSurviveAKill(t *testing.T) {
 		s.silencePrimaries()
 		sweep(s, pausePatroni, func(cut site, _ int) {
 			cut.Must(pausePatroni)
-			require.False(cut.T, cut.replica().Patroni.On)
+			require.True(cut.T, cut.replica().Patroni.HasNoFailover())
 			cut.Must(startCluster)
 		})
 	})

@@ -81,17 +81,7 @@ func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
 	name := p.Name()
 	inform(pl, v, p, "the instance that has the WAL of all others is chosen", p.DescribeChoice())
-	for _, i := range p.GivenUpWithData() {
-		loss := advice.NoteOn(i.Host, "%s: %s is given up, and its Patroni may remove the rows that %s lacks",
-			name, i, p.Primary)
-		announce(pl, v, loss.In(name).Advise("; to save them, first run %s", recovery.SaveData(i)))
-	}
-	for _, i := range p.Unfit() {
-		risk := advice.NoteOn(i.Host, "%s is given up, and Patroni may take it for a healthy replica of %s "+
-			"although it has other WAL; a failover to it would lose rows", i, name)
-		plan.WarnOfFollowUp(pl, v, risk.In(name).
-			Advise(", so stop its Patroni or tag it nofailover until it has a new copy of the primary's data"))
-	}
+	announceExclusions(pl, v, p)
 	switch {
 	case p.IsUnused() && slices.ContainsFunc(p.Instances, recovery.Instance.IsRetired):
 		unused := advice.Notef("%s stays stopped and paused, because its Patronis are disabled", name)
@@ -103,11 +93,18 @@ func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
 	}
 }
 
+func announceExclusions(pl *plan.Plan, v view.View, p recovery.Paused) {
+	for _, i := range p.ToExclude(v) {
+		announce(pl, v, advice.NoteOn(i.Host, "%s: %s is given up. Its Patroni will stay stopped until that instance has "+
+			"a new copy of the data", p.Name(), i).In(p.Name()))
+	}
+}
+
 // warnOfStoppedPatronis names the Patronis that somebody may have stopped for the recovery.
 func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Return) {
 	paused := recovery.PausedScopes(v)
 	for _, r := range returns {
-		if r.Resumes() || r.StartsPatroni() {
+		if r.Resumes() || r.StartsPatroni(v) {
 			paused = append(paused, r.Paused)
 		}
 	}
@@ -120,8 +117,9 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Retur
 		c := view.PatroniClient(h)
 		unit := h.Facts.Units[c.Unit]
 		isStopped := unit.Load == "loaded" && unit.Enabled != "disabled" && !view.RunsClient(h, c)
-		willStart := len(view.HoldOf(h, c.Unit).Units) > 0 || isChosen[name]
-		if isStopped && !willStart && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
+		fence := view.FenceOf(h, c.Unit)
+		isTakenCareOf := len(fence.Units) > 0 || fence.Excluded || isChosen[name]
+		if isStopped && !isTakenCareOf && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
 			start := recovery.StartPatroni(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts)), host.Start)
 			stopped := advice.NoteOn(name, "Patroni is stopped on %s, and is started only if its instance is chosen", name)
 			plan.WarnOfFollowUp(pl, v, stopped.Advise("; to start it afterwards: %s", start))

@@ -207,9 +207,11 @@ func TestRecoveryRemembersThatInstancesHaveDiverged(t *testing.T) {
 
 				g.Waive = []string{"postgres-leader:" + other}
 				warnings := oneLine(strings.Join(g.Must(command()).Plan.Warnings, " "))
-				require.Regexp(t, "is given up, and its Patroni may remove .* cp -aLT /pg/data", warnings)
+				require.Regexp(t, "is given up. Its Patroni will stay stopped", warnings)
 				require.Equal(t, last, pg.Leader)
 				requireResumed(g)
+				m.StartPatroni()
+				require.False(t, m.Patroni.On, "it is excluded")
 			})
 		})
 	}

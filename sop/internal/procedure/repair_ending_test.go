@@ -84,7 +84,7 @@ func TestARepairKeepsAScheduledSwitchover(t *testing.T) {
 			begin(s)
 		}
 	}
-	inOutage(t, "the leader key is kept", scheduled(stopAllMembers), func(s site) {
+	inOutage(t, "without a pause", scheduled(stopAllMembers), func(s site) {
 		s.CutPower(s.primary().Patroni.Pg)
 		s.mustRepair(startAll, 0)
 		require.Equal(s.T, request, s.key(key))
@@ -109,6 +109,7 @@ func TestARepairKeepsAScheduledSwitchover(t *testing.T) {
 func TestARepairNamesAScheduledRestartThatItCancels(t *testing.T) {
 	inOutage(t, "the replica's Patroni is stopped", loseKeysAndQuorum, func(s site) {
 		s.primary().StopPatroni()
+		s.replica().Patroni.Deaf = true
 		s.replica().Patroni.RestartAt = "2030-01-01T02:00:00+00:00"
 		require.Regexp(s.T, "scheduled restart of pg-test-1 .* is canceled.* restart pg-test pg-test-1 --scheduled '2030",
 			oneLine(s.Ending(startAll)))

@@ -81,7 +81,7 @@ func (p StartCluster) returnPrimaries(pl *plan.Plan, v view.View, returns []reco
 	isResumed := func(s recovery.Paused) bool { return slices.Contains(resumed, s.Prefix) }
 	announceChoices(pl, v, slices.DeleteFunc(recovery.PausedScopes(v), isResumed))
 	return slices.Concat(
-		addPrecautions(pl, v, targetOf(p), returns),
+		addPrecautions(pl, v, plan.TargetOf(p), returns),
 		step.ResumeScopes(v, view.StoredClusterID(v), view.Saved{}, resumed...),
 	)
 }

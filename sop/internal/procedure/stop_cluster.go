@@ -134,7 +134,7 @@ func scopesAreKnown() plan.Safeguard {
 			if _, read := view.LiveScopes(v); read {
 				return nil
 			}
-			return plan.RefusalSpec{Found: step.ErrScopesUnread.Error(), Needed: "access to all keys", Hint: statusHint()}.Build()
+			return plan.RefusalSpec{Found: recovery.ErrKeysUnread.Error(), Needed: "access to all keys", Hint: statusHint()}.Build()
 		},
 	}.Build()
 }

@@ -241,38 +241,20 @@ func TestWhenGivingUpThePrimaryIsOffered(t *testing.T) {
 	}
 }
 
-func TestWhichGivenUpInstanceMayPassAsAReplica(t *testing.T) {
-	primary := instance("a running primary", 1, 9)
-	for name, c := range map[string]struct {
-		paused Paused
-		want   bool
-	}{
-		"it has other records": {
-			pausedWith(scopeOf("", primary, instance("b stopped replica diverged", 1, 5)), view.Pause{}, givingUp("b")...),
-			true,
-		},
-		"it is not given up": {
-			pausedWith(scopeOf("", primary, instance("b stopped replica diverged", 1, 5)), view.Pause{}), false,
-		},
-		"it is another database": {
-			pausedWith(scopeOf("", primary, instance("b stopped replica foreign", 1, 5)), view.Pause{}, givingUp("b")...),
-			false,
-		},
-		"it only has a slot": {
-			pausedWith(scopeOf("", primary, instance("b stopped primary slot", 1, 5)), view.Pause{}, givingUp("b")...),
-			false,
-		},
-		"it was not compared": {
-			pausedWith(scopeOf("", primary, instance("b stopped replica unreadable", 1, 5)), view.Pause{}, givingUp("b")...),
-			false,
-		},
-		"it is the snapshot": {pausedWith(scopeOf("", primary), ledInSnapshot("b", 1, 29), givingUp("shop")...), false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			require.Len(t, c.paused.Doubts, 1)
-			require.Equal(t, c.want, len(c.paused.Unfit()) > 0)
-		})
+func TestWhichInstanceIsExcluded(t *testing.T) {
+	row := func(name string, other string, waived []string, want bool) {
+		p := pausedWith(scopeOf("", instance("a running primary", 1, 9), instance(other, 1, 5)), view.Pause{}, waived...)
+		var v view.View
+		view.ExtrasOf(&v).WaivedSafeguards = waived
+		require.Equal(t, want, len(p.ToExclude(v)) > 0, name)
 	}
+	row("it has other records", "b stopped replica diverged", givingUp("b"), true)
+	row("it is not given up", "b stopped replica diverged", nil, false)
+	row("it is another database", "b stopped replica foreign", givingUp("b"), true)
+	row("it was not compared", "b stopped replica unreadable", givingUp("b"), true)
+	row("it only has a slot", "b stopped primary slot", givingUp("b"), false)
+	row("it only lags", "b stopped replica", givingUp("b"), false)
+	row("its host is silent", "b silent", givingUp("b"), false)
 }
 
 func TestAnInstanceThatIsOnlyAheadHasNotDiverged(t *testing.T) {

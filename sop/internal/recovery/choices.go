@@ -9,8 +9,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // A doubt is for a person to decide. This file lists the ways to a primary, with what each one loses.
@@ -162,6 +164,8 @@ func (p Paused) lossOf(d Doubt, leader Instance) string {
 	return "the rows that only " + cmp.Or(d.Name, d.Host) + " has"
 }
 
+func walBetween(from, to pgdata.LSN) string { return textfmt.Bytes(int64(to - from)) }
+
 // lagBehind returns the size of the WAL that another instance has beyond the end of this one's, on the same branch.
 func (i Instance) lagBehind(other Instance) (size string, isBehind bool) {
 	areKnown := i.isComparable() && other.isComparable()
@@ -194,6 +198,8 @@ func (h hindrance) removal(i Instance) string {
 		return "you have started Patroni on " + i.Host
 	case tagsForbidPromotion:
 		return "you have removed nofailover or failover_priority from " + i.Config.Path + " on " + i.Host
+	case wasExcluded:
+		return "you want to take back the exclusion of " + i.String()
 	case primaryInStandbyCluster:
 		return "you want to remove standby_cluster from the configuration"
 	}
@@ -202,6 +208,9 @@ func (h hindrance) removal(i Instance) string {
 
 func (h hindrance) commands(i Instance) []advice.Command {
 	switch {
+	case h == wasExcluded:
+		remove := shell.Join("rm", "-f", view.FenceRecordPath(i.Config.Unit), view.StartBlockPath(i.Config.Unit))
+		return []advice.Command{advice.RunOnHost(i.Host, remove+" && systemctl daemon-reload")}
 	case h == patroniIsDisabled:
 		return []advice.Command{advice.RunOnHost(i.Host, shell.Join("systemctl", "start", i.Config.Unit))}
 	case h == tagsForbidPromotion && i.Answers():

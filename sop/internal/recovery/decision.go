@@ -176,6 +176,8 @@ func (s Scope) hindranceOf(i Instance) hindrance {
 	switch {
 	case i.Unread != nil:
 		return patroniFileIsUnusable
+	case i.IsExcluded():
+		return wasExcluded
 	case i.isDisabled:
 		return patroniIsDisabled
 	case i.PatroniIsOff() && i.Config.Unit == "":

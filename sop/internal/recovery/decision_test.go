@@ -267,14 +267,6 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestReplicaOnATakenTimelineIsUnfit(t *testing.T) {
-	scope := Scope{Prefix: "/pg/shop/", Instances: []Instance{instance("a stopped replica", 1, 8), instance("b stopped primary", 2, 9)}}
-	p, _ := decideWith(scope, view.Pause{}, []string{"b"})
-	require.Len(t, p.Unfit(), 1, "the promotion of a begins another timeline 2")
-	p, _ = decideWith(scope, view.Pause{}, []string{"a"})
-	require.Empty(t, p.Unfit(), "Patroni sees that a has passed the fork")
-}
-
 // decideWith applies the rule and the safeguards, with waivers for some hosts.
 func decideWith(s Scope, pause view.Pause, givenUp []string) (Paused, *plan.Refusal) {
 	var v view.View

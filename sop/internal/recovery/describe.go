@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // Describe returns the role, the timeline and the position of the instance, in one line.
@@ -162,12 +163,14 @@ func (p Paused) isConfigSettled() bool {
 	return p.ConfigDoubt == "" || isWaived
 }
 
-// DescribeWithoutPause is DescribeChoice for the precautions that need no pause.
-func (r Return) DescribeWithoutPause() []string {
-	lines := r.describeInstances()
-	if r.Precaution == LeaveToPatroni {
-		return append(lines, "choice: left to Patroni, because no readable instance lacks rows")
+// DescribeWithoutPause is DescribeChoice for the precaution Fence.
+func (r Return) DescribeWithoutPause(v view.View) []string {
+	choice := "left to Patroni, because no instance lacks rows"
+	switch leader, isUndisputed := r.Undisputed(v); {
+	case !isUndisputed:
+		choice = r.choiceText()
+	case r.HasFences():
+		choice = leader.String() + ". If it does not take the lead by itself, Patroni is paused"
 	}
-	return append(lines, fmt.Sprintf("choice: %s. The leader key is kept until it is ready; "+
-		"if that fails, Patroni is paused", r.Primary))
+	return append(r.describeInstances(), "choice: "+choice)
 }

@@ -9,7 +9,8 @@
 //     contains that of all others (see rule.go). It becomes the primary, and only then is the scope resumed.
 //
 // A planned outage has the same second phase. Its first is Live.PauseEdits, in the running cluster.
-// So has a repair that keeps the data of etcd, if Returns finds that a scope needs it (see repair.go).
+// A repair that keeps the data of etcd fences the instances that may lack rows (see fencing.go), and has the second
+// phase only if Returns finds that a scope needs it.
 //
 // Whatever cannot be proved leaves the scope paused, which costs time and no data.
 //

@@ -45,6 +45,7 @@ const (
 	patroniIsDisabled       hindrance = "its Patroni is disabled, and etcdrill does not start it"
 	patroniHasNoUnit        hindrance = "its Patroni is stopped, and has no unit that etcdrill could start"
 	tagsForbidPromotion     hindrance = "its tags forbid a promotion"
+	wasExcluded             hindrance = "an earlier run has excluded it"
 	primaryInStandbyCluster hindrance = "it is a primary, and the configuration has standby_cluster"
 )
 

@@ -23,8 +23,7 @@ type Instance struct {
 	Config     clients.PatroniInstance
 	// PatroniRuns is also set for a Patroni that waits for etcd, and has no REST API yet.
 	PatroniRuns bool
-	// HeldBy is the target that has stopped its Patroni for a repair; see view.HeldBy.
-	HeldBy string
+	Fence       view.Fence
 	// Status is zero if Patroni does not answer.
 	Status dcs.Report
 	Data   pgdata.Dir
@@ -45,7 +44,6 @@ type Instance struct {
 	// isNotListening is set if its Patroni has no REST API, as while it waits for etcd at its start.
 	isNotListening bool
 	killMode       string // of its unit
-	isStopping     bool   // its unit is
 	upstreamHost   string // the inventory's name for Data.Upstream, if a host of its scope is silent
 	// isDisabled is set if its Patroni is stopped, and would not start at boot either.
 	isDisabled  bool
@@ -70,10 +68,9 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 
 	i.mayUseOtherEtcd = !plan.InstanceMayUseCluster(v, h, config)
 	staysOffAtBoot := slices.Contains([]string{"disabled", "masked"}, h.Facts.Units[config.Unit].Enabled)
-	i.HeldBy = view.HeldBy(h, config.Unit)
-	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot && i.HeldBy == ""
+	i.Fence = fenceOf(h, config)
+	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot && !i.Fence.Stopped
 	i.killMode = h.Facts.Units[config.Unit].KillMode
-	i.isStopping = h.Facts.Units[config.Unit].Active == "deactivating"
 	i.isNotListening = view.IsNotListening(v, h, config)
 
 	problem := config.Unreadable
@@ -173,8 +170,11 @@ func (i Instance) IsStopped() bool { return i.Answers() && i.State().IsDown() }
 // Streams reports whether it receives WAL from another instance.
 func (i Instance) Streams() bool { return i.Status.Streams() }
 
-// mayBePromoted prefers the tags that Patroni has loaded to those in its file.
+// mayBePromoted prefers the tags that Patroni has loaded to those in its file. It ignores the tag of a fence.
 func (i Instance) mayBePromoted() bool {
+	if i.Fence.Exists() {
+		return i.Config.HasFenceTag || !i.Config.NoFailover
+	}
 	if i.Answers() {
 		return !i.Status.Tags.ForbidPromotion()
 	}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -11,67 +10,54 @@ import (
 )
 
 // After a restore, an instance that cannot be read keeps its scope paused. After a repair, etcd still has the
-// keys from before the outage. They can show that this instance was a replica, or that Patroni would fail over.
+// keys from before the outage. They can show that this instance was a replica, or had a synchronous standby.
 
-// excuseMissing decides again, without the missing instances that need not be waited for.
-func (r *Return) excuseMissing(v view.View) {
-	if last, found := r.silentLastPrimary(); found {
-		r.GivesUp = last.Host
-		r.Risk = fmt.Sprintf("%s cannot be read, and may have been the last primary. If Patroni's settings allow a "+
-			"failover, a replica is promoted, and the rows that only %s has are lost", last, last.Host)
-	}
-	r.decideWithoutExcused(v)
-}
-
+// decideWithoutExcused decides again, without the missing instances that need not be waited for.
 func (r *Return) decideWithoutExcused(v view.View) {
-	pause := r.pause
-	pause.Excused = r.excusable(r.GivesUp)
-	r.Paused = newPaused(v, r.Scope, pause)
+	r.Paused = newPaused(v, r.Scope, r.withExcused(r.pause))
 }
 
-// warnOfSilentReplica names a Patroni that cannot be stopped, and that would hear of no instance with more WAL.
-func (r *Return) warnOfSilentReplica(v view.View) {
-	silent, found := find(r.Instances, Instance.isSilent)
-	reportsPosition := r.Primary.Runs() && !r.mustBeHeld(r.Primary)
-	if !found || AcceptsWrites(v) || reportsPosition || !r.Primary.wroteItsWAL() {
-		return
-	}
-	r.Risk = fmt.Sprintf("%s cannot be read. If a Patroni runs there, it may promote its replica as soon as etcd "+
-		"is back, and the rows that only %s has are lost", silent, r.Primary)
-}
-
-// silentLastPrimary returns the silent instance that has led, if the chosen one has not.
-func (p Paused) silentLastPrimary() (Instance, bool) {
+// SilentLastPrimary returns the silent instance that has led, if the chosen one has not.
+func (p Paused) SilentLastPrimary() (Instance, bool) {
 	if p.Primary.Host == "" || p.Primary.wroteItsWAL() || p.isLastPrimary(p.Primary) {
 		return Instance{}, false
 	}
-	silent := filter(p.Instances, Instance.isSilent)
+	silent := filter(p.Instances, Instance.IsSilent)
 	if len(silent) == 1 {
 		return silent[0], true
 	}
 	return find(silent, func(i Instance) bool { return i.isUpstreamOf(p.Primary) })
 }
 
-// excusable returns the hosts that the chosen instance may lead without. The loss of givesUp was announced.
-func (p Paused) excusable(givesUp string) (hosts []string) {
+// withExcused adds to the record of a pause the hosts that the chosen instance may lead without.
+func (p Paused) withExcused(pause view.Pause) view.Pause {
+	last, isSilent := p.SilentLastPrimary()
+	pause.HadSyncStandby = isSilent && p.hasSynchronousCommitsOf(last)
 	for _, i := range p.Instances {
-		isGivenUp := i.Host == givesUp && p.allowsFailover(p.Primary)
-		if p.mayBeExcused(i) && (isGivenUp || p.isLastPrimary(p.Primary)) {
-			hosts = append(hosts, i.Host)
+		isCovered := pause.HadSyncStandby && i.IsSilent()
+		if p.mayBeExcused(i) && (isCovered || p.isLastPrimary(p.Primary)) {
+			pause.Excused = append(pause.Excused, i.Host)
 		}
 	}
-	return hosts
+	return pause
 }
 
 func (i Instance) isMissing() bool { return !i.hasReadableData() && !plan.IsHiddenError(i.Unread) }
 
-// excusedHosts returns the hosts that the record excuses, and that have not come back with data.
+// excusedHosts returns the hosts that the record excuses, and that have not come back with data. It adds those of the
+// instances that an earlier run has excluded.
 func (s Scope) excusedHosts(pause view.Pause) []string {
-	return slices.DeleteFunc(slices.Clone(pause.Excused), func(host string) bool {
+	hosts := slices.DeleteFunc(slices.Clone(pause.Excused), func(host string) bool {
 		return slices.ContainsFunc(s.Instances, func(i Instance) bool {
-			return i.Host == host && (!s.mayBeExcused(i) || s.announcesMostWAL(i))
+			// A release without fences has excused a dead primary without the user's consent.
+			needsConsent := pause.Leader != nil && i.isNamed(pause.Leader.Name) && !pause.HadSyncStandby
+			return i.Host == host && (!s.mayBeExcused(i) || s.announcesMostWAL(i) || needsConsent)
 		})
 	})
+	for _, i := range filter(s.Instances, Instance.IsExcluded) {
+		hosts = append(hosts, i.Host)
+	}
+	return hosts
 }
 
 // announcesMostWAL reports whether the key of an instance shows a replica that is ahead of all others, as a demoted
@@ -110,30 +96,23 @@ func (s Scope) leaderPosition() (position pgdata.LSN, isKnown bool) {
 	return status.Position, err == nil && status.Position != 0
 }
 
-// allowsFailover applies Patroni's own limits, which the promotion of a paused instance would pass by. Until
-// the keys can be read, the scope is not paused, so Patroni applies them itself.
-func (s Scope) allowsFailover(i Instance) bool {
-	if len(s.keys) == 0 {
-		return true
-	}
-	status, invalidStatus := s.keys.Status()
-	_, invalidConfig := s.keys.Config()
-	if invalidStatus != nil || invalidConfig != nil {
+// hasSynchronousCommitsOf reports whether a readable instance has every commit that a silent primary has acknowledged
+// in synchronous mode. The rule then chooses that instance, or one with more WAL.
+func (p Paused) hasSynchronousCommitsOf(last Instance) bool {
+	sync, invalidSync := p.keys.Sync()
+	status, invalidStatus := p.keys.Status()
+	if invalidSync != nil || invalidStatus != nil || !p.config().IsSynchronous() {
 		return false
 	}
-	lagsTooFar := status.Position > i.WAL.End+s.config().MaxLagOnFailover()
-	if lagsTooFar || !s.isOnLastTimeline(i) {
+	writer, isKnown := p.named(sync.Leader)
+	isFromLastPrimary := writer.is(last) || (!isKnown && last.Name == "")
+	lagsTooFar := status.Position > p.Primary.WAL.End+p.config().MaxLagOnFailover() // it may be on an older disk
+	if !isFromLastPrimary || lagsTooFar || !p.isOnLastTimeline(p.Primary) {
 		return false
 	}
-	return !s.config().IsSynchronous() || s.hasAllSyncStandbys()
-}
-
-// hasAllSyncStandbys reports whether there were synchronous standbys, and the rule can compare each of them.
-func (s Scope) hasAllSyncStandbys() bool {
-	sync, err := s.keys.Sync()
 	isUnread := func(name string) bool {
-		standby, _ := s.named(name)
-		return !standby.hasReadableData()
+		standby, _ := p.named(name)
+		return !standby.isComparable()
 	}
-	return err == nil && len(sync.StandbyNames()) > 0 && !slices.ContainsFunc(sync.StandbyNames(), isUnread)
+	return len(slices.DeleteFunc(sync.StandbyNames(), isUnread)) > sync.Quorum
 }

@@ -191,7 +191,7 @@ func (p Paused) CheckSteady(v view.View) error {
 	if p.IsStandbyCluster() || p.Primary.IsPrimary() {
 		return nil
 	}
-	if holder, _ := p.named(p.Leader()); p.IsForRepair() && holder.isNamed(p.Leader()) && holder.isSilent() {
+	if holder, _ := p.named(p.Leader()); p.IsForRepair() && holder.isNamed(p.Leader()) && holder.IsSilent() {
 		return fmt.Errorf("%s still holds the leader key", holder) // its Patroni may be alive
 	}
 	isFed := slices.ContainsFunc(p.Instances, func(i Instance) bool { return i.feeds(p.Primary) })
@@ -230,18 +230,22 @@ func (p Paused) ElectionEdits() (edits []datadir.KeyEdit) {
 	if p.IsStandbyCluster() {
 		return edits
 	}
-	// This is what patronictl switchover writes. With a former leader in it, the key stays until
-	// the promotion is complete.
-	request, _ := json.Marshal(map[string]string{"leader": placeholder, "member": p.Primary.Name})
 	pending, invalid := p.keys.Failover()
 	switch {
 	case p.asksToPromote(p.Primary):
 	case !p.Primary.IsPrimary():
-		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "failover", Value: string(request)})
+		edits = append(edits, p.promotionRequest())
 	case pending.Candidate != "", invalid != nil:
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "failover", Delete: true})
 	}
 	return edits
+}
+
+// promotionRequest is what patronictl switchover writes. With a former leader in it, the key stays until the
+// promotion is complete.
+func (p Paused) promotionRequest() datadir.KeyEdit {
+	request, _ := json.Marshal(map[string]string{"leader": placeholder, "member": p.Primary.Name}) // it has only strings
+	return datadir.KeyEdit{Key: p.Prefix + "failover", Value: string(request)}
 }
 
 // CheckLeads returns an error until the Primary holds the leader key, and Patroni's own rules for a
@@ -291,25 +295,6 @@ func (p Paused) ResumedConfig() (config string, keptSlots []string) {
 func (s Scope) isRetainedSlot(slot string) bool {
 	status, err := s.keys.Status()
 	return err == nil && slices.Contains(status.RetainedSlots, slot) // in doubt, the recovery keeps the slot
-}
-
-// Unfit returns the instances that are given up, and whose other WAL Patroni may not notice, because it
-// compares only timelines and positions. Such a replica looks healthy, and lacks the new rows.
-func (p Paused) Unfit() (all []Instance) {
-	for _, d := range p.Doubts {
-		if d.standing.isGivenUp && d.mayPassAsReplicaOf(p.Primary) {
-			all = append(all, d.Instance)
-		}
-	}
-	return all
-}
-
-func (d Doubt) mayPassAsReplicaOf(primary Instance) bool {
-	hasDiverged := d.reason != hasOtherSlots && d.reason != cannotBeCompared
-	if d.standing.isSnapshot || !hasDiverged {
-		return false
-	}
-	return d.WAL.SystemID == primary.WAL.SystemID && d.WAL.Timeline >= primary.WAL.Timeline
 }
 
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.

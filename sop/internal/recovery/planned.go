@@ -77,7 +77,7 @@ func (s Live) IsPausedByUser() bool { return s.config().IsPausedByUser() }
 func (s Live) IsStopped() bool {
 	mayBeWanted := func(i Instance) bool {
 		mayRun := i.isStarted() || (i.hasData() && !i.State().IsDown())
-		return mayRun || i.HeldBy != "" || (i.Unread != nil && !i.isGone())
+		return mayRun || i.Fence.Stopped || (i.Unread != nil && !i.isGone())
 	}
 	return slices.ContainsFunc(s.Instances, Instance.hasData) && !slices.ContainsFunc(s.Instances, mayBeWanted)
 }
@@ -115,15 +115,25 @@ func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
 	pause.Request = s.operatorsRequest()
 	if a.By != "" {
 		pause.By = a.By
-		pause.Excused = s.Choice(v).excusable(a.GivesUp)
+		pause = s.Choice(v).withExcused(pause)
 	} else {
 		pause.WasStopped = s.IsStopped()
 	}
-	return []datadir.KeyEdit{
-		recordOf(pause),
-		{Key: s.Prefix + "config", Value: config.With("pause", dcs.PauseMark).String()},
-		{Key: s.Prefix + "failover", Delete: true}, // even a paused Patroni promotes the instance that it names
+	edits := []datadir.KeyEdit{recordOf(pause), {Key: s.Prefix + "config", Value: config.With("pause", dcs.PauseMark).String()}}
+	if paused := newPaused(v, s.Scope, pause); paused.isAboutToBePromoted() {
+		return append(edits, datadir.KeyEdit{Key: s.Prefix + "leader", Delete: true}, paused.promotionRequest())
 	}
+	// Even a paused Patroni promotes the instance that this key names.
+	return append(edits, datadir.KeyEdit{Key: s.Prefix + "failover", Delete: true})
+}
+
+// isAboutToBePromoted reports whether Patroni would promote the chosen instance in its next cycle, because the leader key
+// names it. The pause of a repair would only delay that, so it asks for that promotion in the same transaction.
+func (p Paused) isAboutToBePromoted() bool {
+	i := p.Primary
+	isForRepair := p.IsForRepair() && p.pause.By != string(advice.TargetPausePatroni)
+	isReady := i.Runs() && !i.IsPrimary() && !i.Fence.Exists() && !p.IsStandbyCluster()
+	return isForRepair && isReady && i.isNamed(p.Leader()) && p.IsChosen(i)
 }
 
 // record returns what is known about the scope now, as if its keys were those of a snapshot.

@@ -25,11 +25,15 @@ func (s Scope) mayBeExcused(i Instance) bool {
 
 // isProvenReplica reports whether a doubt can be left to the leader key, which is read only after the repair.
 func (r Return) isProvenReplica(v view.View, d Doubt) bool {
-	hasNoRowsOfItsOwn := r.mayBeExcused(d.Instance) && d.State().Writes == activity.AcceptsNoWrites
+	acceptsNoWrites := d.State().Writes == activity.AcceptsNoWrites
+	hasNoRowsOfItsOwn := r.mayBeExcused(d.Instance) && (acceptsNoWrites || d.IsSilent())
 	if d.reason != cannotBeCompared || !hasNoRowsOfItsOwn || !r.Primary.hasLed() {
 		return false
 	}
 	holder, _ := r.knownKeyHolder(v)
+	if holder != "" {
+		return r.Primary.isNamed(holder)
+	}
 	isCopy := d.isBeingCopied() || d.Data.IsUnusedCopy
-	return r.Primary.isNamed(holder) || isCopy || slices.ContainsFunc(r.Instances, r.Primary.isUpstreamOf)
+	return isCopy || slices.ContainsFunc(r.Instances, r.Primary.isUpstreamOf)
 }

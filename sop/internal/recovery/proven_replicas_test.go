@@ -30,25 +30,25 @@ func TestOnlyARealDoubtTakesTheSlowPath(t *testing.T) {
 	const unmeasured = "stopped replica uninspected"
 
 	o := stoppedEtcd
-	row("a replica has no data, and another follows the primary", o().c("empty"), "keep start")
-	row("and that one has all rows", o().b(aReplica, followsA, caughtUp).c("empty"), "keep start")
+	row("a replica has no data, and another follows the primary", o().c("empty"), "fence tag:b tag:c start")
+	row("and that one has all rows", o().b(aReplica, followsA, caughtUp).c("empty"), "fence tag:c start")
 	demoted := func() *outage { return o().a(aReplica, startedAt(1)).b(aReplica, followsA, caughtUp) }
-	row("an excused replica has no data", demoted().c("empty"), "leave")
-	row("it may have an old copy soon", demoted().c("empty", busyWith(activity.BaseBackup)), "keep")
-	row("its control file is damaged", o().c("empty", damaged), "keep start")
-	row("it may run", o().c("empty", damaged, mayRun), "hold a b c doubt")
-	row("its WAL cannot be read", o().c(unmeasured, followsA), "keep start")
-	row("it is known to be ahead", o().c(unmeasured+" nofailover", followsA, ahead), "hold a b c doubt")
-	row("it follows nobody", o().c(unmeasured), "hold a b c doubt")
-	row("it was a primary", o().c("stopped primary uninspected"), "hold a b c doubt")
-	row("no instance is known to have led", o().a(aDownReplica).c("empty"), "hold a b c doubt")
+	row("an excused replica has no data", demoted().c("empty"), "fence tag:c")
+	row("it may have an old copy soon", demoted().c("empty", busyWith(activity.BaseBackup)), "fence tag:c")
+	row("its control file is damaged", o().c("empty", damaged), "fence tag:b tag:c start")
+	row("it may run", o().c("empty", damaged, mayRun), "fence+pause tag:b tag:c stop:a doubt")
+	row("its WAL cannot be read", o().c(unmeasured, followsA), "fence tag:b tag:c start")
+	row("it is known to be ahead", o().c(unmeasured+" nofailover", followsA, ahead), "fence+pause tag:b stop:a doubt")
+	row("it follows nobody", o().c(unmeasured), "fence+pause tag:b stop:a stop:c doubt")
+	row("it was a primary", o().c("stopped primary uninspected"), "fence+pause tag:b stop:a stop:c doubt")
+	row("no instance is known to have led", o().a(aDownReplica).c("empty"), "fence+pause tag:b tag:c stop:a doubt")
 
 	// No instance is set up to follow the primary.
 	unproven := func() *outage { return o().b(aReplica, func(i *Instance) { i.Data.Upstream = hostC }) }
-	row("the empty instance may have led", unproven().c("empty"), "hold a b c doubt")
-	row("a survivor shows that it has not", unproven().c("empty").survivorShows("a"), "keep start")
-	row("it has half a base backup", unproven().c("empty", halfACopy), "keep start")
-	row("it is being rewound", unproven().c("empty", busyWith(activity.Rewind)), "keep start")
+	row("the empty instance may have led", unproven().c("empty"), "fence+pause tag:b tag:c stop:a doubt")
+	row("a survivor shows that it has not", unproven().c("empty").survivorShows("a"), "fence tag:b tag:c start")
+	row("it has half a base backup", unproven().c("empty", halfACopy), "fence tag:b tag:c start")
+	row("it is being rewound", unproven().c("empty", busyWith(activity.Rewind)), "fence tag:b tag:c start")
 
 	lockout := func() *outage { return newOutage().serving() }
 	row("under a pause, the keys excuse a standby", lockout().c(unmeasured, followsA), "pause")
@@ -81,10 +81,10 @@ func TestOnlyAnInstanceThatHasLedProvesAReplica(t *testing.T) {
 func TestARepairStopsNoPatroniThatReplacesItsData(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	o := func() *outage { return stoppedEtcd().full("leader", "a") }
-	row("it rewinds", o().c("empty", busyWith(activity.Rewind)), "hold b ask")
-	row("it takes a base backup", o().c("empty", busyWith(activity.BaseBackup)), "hold b ask")
-	row("no other Patroni runs", o().b("empty", busyWith(activity.BaseBackup)), "hold ask")
+	row("it rewinds", o().c("empty", busyWith(activity.Rewind)), "fence+pause tag:b tag:c")
+	row("it takes a base backup", o().c("empty", busyWith(activity.BaseBackup)), "fence+pause tag:b tag:c")
+	row("no other Patroni runs", o().b("empty", busyWith(activity.BaseBackup)), "fence+pause tag:b")
 	row("no instance has rows yet", o().a("empty").b("empty", busyWith(activity.Initdb)), "nothing")
-	row("the copy has outlived its Patroni", o().c("empty", busyWith(activity.BaseBackup), patroniIsKilled), "hold b c")
-	row("it only replays its WAL", o().c(aDownReplica, followsA, busyWith(activity.SingleUser)), "hold b c")
+	row("the copy has outlived its Patroni", o().c("empty", busyWith(activity.BaseBackup), patroniIsKilled), "fence+pause tag:b tag:c")
+	row("it only replays its WAL", o().c(aDownReplica, followsA, busyWith(activity.SingleUser)), "fence+pause tag:b tag:c")
 }

@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -35,22 +33,16 @@ type Precaution int
 const (
 	// NoPrecaution leaves the scope to Patroni.
 	NoPrecaution Precaution = iota
-	// OnlyWarn leaves it to Patroni although that has a risk, because a stop has a greater one.
-	OnlyWarn
+	// Fence fences the instances that may lack rows, if there are any, until another one leads.
+	Fence
+	// FenceAndPause also pauses the scope as soon as etcd can store that, and resumes it by the rule.
+	FenceAndPause
 	// PauseFirst pauses the scope before the repair, and resumes it by the rule.
 	PauseFirst
-	// HoldFirst stops Patronis before the repair, because etcd cannot store a pause. The pause follows the repair.
-	HoldFirst
 	// OnlyResume ends the pause of an earlier run.
 	OnlyResume
-	// OnlyRelease starts the Patronis that an earlier run has stopped.
-	OnlyRelease
-	// LeaveToPatroni only waits for a primary, because any instance may lead.
-	LeaveToPatroni
-	// KeepKey renews the lease of the leader key until the chosen instance is ready.
-	KeepKey
-	// KeepPause stores the pause that pausePatroni could not store, and leaves it to startCluster.
-	KeepPause
+	// OnlyLift lifts the fences of an earlier run under a pause that stays.
+	OnlyLift
 )
 
 // A Return says how one scope gets its primary back.
@@ -58,31 +50,44 @@ type Return struct {
 	// Paused is the scope as if it were paused now.
 	Paused
 	Precaution Precaution
-	// Hold has the instances whose Patronis are stopped before the repair, and kept from starting.
-	Hold []Instance
-	// GivesUp is the silent host of the last primary, if a replica may take over without it.
-	GivesUp string
-	// Risk says which rows may be lost; empty if none.
-	Risk string
+	// Tag and Stop have the instances that get each kind of fence. Unfenced need one, and cannot get it.
+	Tag, Stop, Unfenced []Instance
 }
 
 // Resumes reports whether the repair ends with the rule, and with the end of a pause.
 func (r Return) Resumes() bool {
-	return r.Precaution == PauseFirst || r.Precaution == HoldFirst || r.Precaution == OnlyResume
+	return r.Precaution == PauseFirst || r.Precaution == FenceAndPause || r.Precaution == OnlyResume
+}
+
+// HasFences reports whether an instance gets a fence, or has one that the repair is to lift.
+func (r Return) HasFences() bool { return len(r.Tag)+len(r.Stop)+len(r.Liftable()) > 0 }
+
+// StartsPatroni reports whether the repair starts the Patroni of the chosen instance, without a pause.
+func (r Return) StartsPatroni(v view.View) bool {
+	leader, isUndisputed := r.Undisputed(v)
+	isNeeded := r.HasFences() || leader.hasLed()
+	isSafe := isUndisputed && r.WhyPrimaryMayServe() == "" // another primary would have it rewound
+	return r.Precaution == Fence && isSafe && isNeeded && leader.PatroniIsOff()
+}
+
+// MayNeedCrashRecovery reports whether PostgreSQL of the chosen instance has yet to start.
+func (r Return) MayNeedCrashRecovery(v view.View) bool {
+	leader, isUndisputed := r.Undisputed(v)
+	return isUndisputed && !leader.State().Serves()
 }
 
 // AcceptsWrites reports whether etcd can store a pause, or a leader key.
 func AcceptsWrites(v view.View) bool { return v.Linear && len(v.Alarms()) == 0 }
 
-// MayNeedPrecaution reports whether a scope has no leader and a Patroni that may run, or a Patroni that a run has
-// stopped. It needs neither keys nor data directories.
+// MayNeedPrecaution reports whether a scope has no leader and a Patroni that may run, or a fence that a
+// repair would lift. It needs neither keys nor data directories.
 func MayNeedPrecaution(v view.View) bool {
 	site := readSite(v)
-	hasSilentHost := slices.ContainsFunc(site.unplaced, Instance.isSilent)
+	hasSilentHost := slices.ContainsFunc(site.unplaced, Instance.IsSilent)
 	for _, instances := range site.byPrefix {
 		s := Scope{Instances: instances}
 		isLeaderless := (s.hasPatroniOn() || hasSilentHost) && !s.hasServingLeader()
-		if isLeaderless || len(s.Held()) > 0 {
+		if isLeaderless || len(s.Liftable()) > 0 {
 			return true
 		}
 	}
@@ -91,63 +96,66 @@ func MayNeedPrecaution(v view.View) bool {
 
 // Returns decides for each scope in use. The View must have the data directories.
 func Returns(v view.View, repair Repair) (all []Return) {
-	for _, s := range ScopesInUse(v) {
+	for _, s := range scopesToRepair(v) {
 		all = append(all, s.returnAfter(v, repair))
 	}
 	return all
 }
 
+// scopesToRepair also has the fenced scopes of which etcd shows no keys, such as those of the v2 API.
+func scopesToRepair(v view.View) []Scope {
+	scopes := ScopesInUse(v)
+	for _, i := range FencedInstances(v) {
+		isListed := slices.ContainsFunc(scopes, func(s Scope) bool { return s.Prefix == i.Config.Prefix })
+		if !isListed && i.Config.Prefix != "" {
+			scopes = append(scopes, PresentScope(v, i.Config.Prefix))
+		}
+	}
+	return scopes
+}
+
 func (s Scope) returnAfter(v view.View, repair Repair) Return {
 	r := Return{Paused: Live{Scope: s}.Choice(v)}
 	paused, isPaused := PausedScope(v, s.Prefix)
-	isUnfinished := repair.finishes(paused.pause.By) || slices.ContainsFunc(s.Instances, repair.finishesHold)
-	canGoOn := isUnfinished && AcceptsWrites(v)
-	hasHolds := len(s.Held()) > 0
-	if repair.findsKeyToKeep(v, s) {
-		if again, exists := r.withoutPause(v, repair); exists && s.whyUnmanageable() == "" {
-			return again
-		}
-	}
-	keepsWaiting := r.AwaitedOnRequest() != "" && !repair.finishes(string(advice.TargetPausePatroni))
-	if keepsWaiting && repair.findsPauseToStore(v, s) {
-		canGoOn = true
-	}
+	hasFences := len(s.Liftable()) > 0
+	isUnfinished := repair.finishes(paused.pause.By) || slices.ContainsFunc(s.Liftable(), repair.lifts)
+	findsIdleKey := repair.findsIdleKey(v, s)
+	canGoOn := AcceptsWrites(v) && (isUnfinished || findsIdleKey)
 	switch {
 	case !repair.LetsIn && !canGoOn:
-	case isPaused && isUnfinished:
+	case isPaused && repair.finishes(paused.pause.By):
 		r.Paused = paused
 		r.Precaution = OnlyResume
-	case s.hasServingLeader(), s.isKnownToBePaused(v):
-		// A primary in failsafe mode is demoted as soon as the Patroni of a replica stops.
-		if hasHolds {
-			r.Precaution = OnlyRelease
+	case isPaused: // the command that ends this pause lifts the fences
+	case s.isKnownToBePaused(v):
+		if hasFences {
+			r.Precaution = OnlyLift
 		}
-	case !hasHolds && !s.canLoseRows(v, repair):
-		r.warnOfSilentReplica(v)
-	case s.whyUnmanageable() != "":
-		r.Precaution = OnlyWarn
-		r.Risk = s.whyUnmanageable() + ". So Patroni is left alone, and may promote an instance that lacks rows"
-		if hasHolds {
-			r.Precaution = OnlyRelease
+	case s.hasServingLeader():
+		if hasFences {
+			r.Precaution = Fence
 		}
-	case keepsWaiting:
-		r.keepPause(v)
-	case AcceptsWrites(v):
-		r.Precaution = PauseFirst
-		r.excuseMissing(v)
-	default:
-		if fast, exists := r.withoutPause(v, repair); exists {
-			return fast
-		}
-		r.excuseMissing(v)
-		r.warnOfSilentReplica(v)
-		toHold := Scope{Instances: filter(r.Instances, r.mustBeHeld)}
-		if hasHolds || toHold.hasPatroniOn() {
-			r.Precaution = HoldFirst
-			r.holdUnlessCopying(toHold.Instances)
-		}
+	case hasFences, findsIdleKey, s.canLoseRows(v, repair):
+		r.protect(v, repair)
 	}
 	return r
+}
+
+// protect chooses the precaution for a scope without a primary.
+func (r *Return) protect(v view.View, repair Repair) {
+	r.decideWithoutExcused(v)
+	atRisk := r.mayLackRows(v)
+	canPause := r.whyPauseIsUnusable() == ""
+	needsOnlyTime := !repair.LetsIn && len(atRisk) == 0 && !r.HasFences()
+	if AcceptsWrites(v) && canPause && r.WhyPrimaryMayServe() == "" && !needsOnlyTime {
+		r.Precaution = PauseFirst
+		return
+	}
+	r.chooseFences(v, atRisk)
+	r.Precaution = Fence
+	if canPause && r.needsPause(v, repair) {
+		r.Precaution = FenceAndPause
+	}
 }
 
 // StartsMembers reports whether a target is one with which a user ends a loss of the quorum.
@@ -156,14 +164,16 @@ func StartsMembers(target string) bool {
 	return slices.Contains(starters, advice.TargetName(target))
 }
 
-// findsKeyToKeep reports whether the leader key names an instance that does not lead, as after a killed run of
-// a command that starts members.
-func (r Repair) findsKeyToKeep(v view.View, s Scope) bool {
+// findsIdleKey reports whether the leader key names a readable instance that does not lead, as when the members have
+// started at a boot. A command that starts members then treats the outage as not ended.
+func (r Repair) findsIdleKey(v view.View, s Scope) bool {
 	if !StartsMembers(r.Target) || !AcceptsWrites(v) {
 		return false
 	}
+	holder, _ := s.named(s.keys.Leader())
+	isIdle := holder.isNamed(s.keys.Leader()) && !holder.IsSilent() && s.WhyPrimaryMayServe() == ""
 	isLeftToItself := len(s.Instances) < 2 || s.config().IsPaused() || s.config().IsStandbyCluster()
-	return s.keys.Leader() != "" && s.hasPatroniOn() && !s.hasServingLeader() && !isLeftToItself
+	return isIdle && s.hasPatroniOn() && !isLeftToItself
 }
 
 // finishes reports whether the repair goes on with what a run of some target has begun. The pause that a
@@ -180,31 +190,22 @@ func (r Repair) finishes(target string) bool {
 	return r.LetsIn || r.Target == target
 }
 
-func (r Repair) finishesHold(i Instance) bool { return r.finishes(i.HeldBy) }
+// lifts reports whether the repair takes up the fence of an instance, even if etcd needs no repair any more.
+func (r Repair) lifts(i Instance) bool {
+	return !i.IsExcluded() && (StartsMembers(r.Target) || r.finishes(i.Fence.By))
+}
 
-// HasBegun reports whether a run of a target has left a pause or a stopped Patroni behind.
+// HasBegun reports whether a run has left a pause or a fence behind that a target takes up.
 func HasBegun(v view.View, target string) bool {
 	repair := Repair{Target: target}
 	pauses, _ := view.PausedScopes(v)
 	isItsPause := func(p view.PausedScope) bool { return repair.finishes(p.By) }
-	return slices.ContainsFunc(pauses, isItsPause) || slices.ContainsFunc(HeldInstances(v), repair.finishesHold)
+	return slices.ContainsFunc(pauses, isItsPause) || slices.ContainsFunc(FencedInstances(v), repair.lifts)
 }
 
-// HeldInstances returns the instances whose Patronis a run has stopped, or was about to stop.
-func HeldInstances(v view.View) (all []Instance) {
-	for _, h := range v.Hosts {
-		for _, c := range view.HostExtrasOf(&h).FoundClients {
-			if view.HeldBy(h, c.Unit) != "" {
-				all = append(all, ReadInstance(v, h, c.Patroni(h.Facts)))
-			}
-		}
-	}
-	return all
-}
-
-// Held returns those of one scope.
-func (s Scope) Held() []Instance {
-	return filter(s.Instances, func(i Instance) bool { return i.HeldBy != "" })
+// OutlastsRunOf reports whether a run of some target leaves the pause as it is, because a user has asked for it.
+func (p Paused) OutlastsRunOf(target string) bool {
+	return p.IsForRepair() && !Repair{Target: target, LetsIn: true}.finishes(p.pause.By)
 }
 
 func (s Scope) hasPatroniOn() bool {
@@ -214,12 +215,6 @@ func (s Scope) hasPatroniOn() bool {
 func (s Scope) hasServingLeader() bool { return slices.ContainsFunc(s.Instances, Instance.serves) }
 
 func (i Instance) serves() bool { return i.State().LeadsUnderPatroni() }
-
-// HasLeaderKey reports whether a leader runs, and the leader key names it.
-func (s Scope) HasLeaderKey() bool {
-	leader, _ := s.named(s.keys.Leader())
-	return leader.serves()
-}
 
 // knownConfig is the key "config", or else the newest copy of it.
 func (s Scope) knownConfig(v view.View) dcs.Config {
@@ -247,8 +242,14 @@ func (s Scope) canLoseRows(v view.View, repair Repair) bool {
 	hasRows := slices.ContainsFunc(s.Instances, Instance.hasData)
 	return hasRows && slices.ContainsFunc(s.Instances, func(i Instance) bool {
 		mayBePromoted := i.hasData() || i.isBeingCopied()
-		return s.getsEtcdBack(v, repair, i) && mayBePromoted && !s.hasOtherDatabase(i)
+		waitsForEtcd := s.getsEtcdBack(v, repair, i) && mayBePromoted && !s.hasOtherDatabase(i)
+		return waitsForEtcd || s.mayWaitUnseen(v, i)
 	})
+}
+
+// mayWaitUnseen is true for a silent instance, unless all others are retired.
+func (s Scope) mayWaitUnseen(v view.View, i Instance) bool {
+	return i.IsSilent() && !AcceptsWrites(v) && slices.ContainsFunc(s.Instances, s.canLead)
 }
 
 // hasOtherDatabase reports whether Patroni refuses an instance because of its system identifier.
@@ -269,13 +270,13 @@ func (s Scope) getsEtcdBack(v view.View, repair Repair, i Instance) bool {
 
 // GivesEtcdBack reports whether the repair does that for any Patroni. It needs the keys, and no data directory.
 func (r Repair) GivesEtcdBack(v view.View) bool {
-	return slices.ContainsFunc(ScopesInUse(v), func(s Scope) bool {
+	return slices.ContainsFunc(scopesToRepair(v), func(s Scope) bool {
 		waits := func(i Instance) bool {
-			mayWaitUnseen := i.isSilent() && !AcceptsWrites(v)
-			return i.HeldBy != "" || mayWaitUnseen || s.getsEtcdBack(v, r, i)
+			mayWaitUnseen := i.IsSilent() && !AcceptsWrites(v)
+			return mayWaitUnseen || s.getsEtcdBack(v, r, i)
 		}
-		isUnfinished := r.findsKeyToKeep(v, s) || r.findsPauseToStore(v, s)
-		return isUnfinished || (r.LetsIn && slices.ContainsFunc(s.Instances, waits))
+		isAffected := len(s.Liftable()) > 0 || slices.ContainsFunc(s.Instances, waits)
+		return r.findsIdleKey(v, s) || (r.LetsIn && isAffected)
 	})
 }
 
@@ -292,20 +293,17 @@ func (s Scope) hasReadEtcdRecently(v view.View, i Instance) bool {
 	return i.Status.Fresh(view.HostOrZero(v, i.Host).Facts.Clock, leaderTTL(s.config()))
 }
 
-// whyUnmanageable says why a stop could demote a primary, or why etcdrill could not end a pause; or returns "".
-func (s Scope) whyUnmanageable() string {
+// whyPauseIsUnusable says why etcdrill could not store a pause, or could not end it; or returns "".
+func (s Scope) whyPauseIsUnusable() string {
 	if i, found := find(s.Instances, Instance.hasUsedV2API); found {
 		return fmt.Sprintf("%s uses the v2 API, so etcdrill cannot pause it", i)
 	}
-	if len(s.keys) == 0 && !slices.ContainsFunc(filter(s.Instances, Instance.hasData), listsMember) {
-		return "its files name no member, so it may use another etcd"
-	}
 	isOutOfReach := func(i Instance) bool { return !i.PatroniIsOff() && !i.isNotListening }
 	i, found := find(s.Instances, isOutOfReach)
-	if found && !slices.ContainsFunc(s.Instances, Instance.Answers) && len(s.Held()) == 0 {
+	if found && !slices.ContainsFunc(s.Instances, Instance.Answers) {
 		return fmt.Sprintf("etcdrill cannot use the REST API of %s", i)
 	}
-	return s.WhyPrimaryMayServe()
+	return ""
 }
 
 // WhyPrimaryMayServe names a sign of a primary under a live Patroni, or returns "". While there is one, no Patroni
@@ -324,7 +322,7 @@ func (s Scope) WhyPrimaryMayServe() string {
 			return fmt.Sprintf("%s may run as the primary, and its Patroni does not report that", i)
 		}
 	}
-	silent, found := find(s.Instances, Instance.isSilent)
+	silent, found := find(s.Instances, Instance.IsSilent)
 	hasUnknownLeader := inFailsafeMode && !slices.ContainsFunc(s.Instances, Instance.wroteItsWAL)
 	if found && (hasUnknownLeader || slices.ContainsFunc(s.Instances, s.streamsFromUnknown)) {
 		return fmt.Sprintf("%s cannot be read, and a replica still hears from a primary", silent)
@@ -340,8 +338,8 @@ func (i Instance) MayRunAsPrimary() bool {
 // MayLead is also true for the running leader of a standby cluster.
 func (i Instance) MayLead() bool { return i.serves() || i.MayRunAsPrimary() }
 
-// isSilent is true if the host of an instance does not answer, or is not in the inventory.
-func (i Instance) isSilent() bool {
+// IsSilent is true if the host of an instance does not answer, or is not in the inventory.
+func (i Instance) IsSilent() bool {
 	return errors.Is(i.Unread, errSilent) || errors.Is(i.Unread, errNotFound)
 }
 
@@ -357,34 +355,8 @@ func (i Instance) isUpstreamOf(replica Instance) bool {
 	return i.Host == replica.upstreamHost || slices.Contains([]string{i.Host, i.advertisedHost()}, replica.Data.Upstream)
 }
 
-// mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run. A Patroni
-// that is stopped already is held too if a reboot would start it.
-func (r Return) mustBeHeld(i Instance) bool {
-	if r.IsChosen(i) || i.MayRunAsPrimary() {
-		return false
-	}
-	startsAtBoot := i.Config.Unit != "" && !i.isDisabled
-	return !i.PatroniIsOff() || startsAtBoot
-}
-
 // isBeingCopied is true for an instance that has no usable data now, and may become a replica at any moment.
 func (i Instance) isBeingCopied() bool { return i.State().ReplacesData() }
-
-// holdUnlessCopying leaves a Patroni running whose stop would destroy something, because etcd cannot wait for the end
-// of a copy. A repair stores its pause right after the quorum. PauseOnRequest stores none, so it spares no Patroni.
-func (r *Return) holdUnlessCopying(instances []Instance) {
-	for _, i := range instances {
-		if i.PatroniIsOff() || !i.isBeingCopied() {
-			r.Hold = append(r.Hold, i)
-			continue
-		}
-		if r.Risk != "" {
-			r.Risk += ". "
-		}
-		r.Risk += fmt.Sprintf("%s is %s, so its Patroni is not stopped. If etcd is back before this run has stored "+
-			"the pause, that instance may be promoted without the last rows", i, i.State().Activity)
-	}
-}
 
 // NeedsRestart reports whether a Patroni runs without reading the pause, and would read it after a restart.
 // One that has lost etcd during a pause goes on reporting that pause.
@@ -401,28 +373,16 @@ func (i Instance) RestartSparesPostgres() bool { return i.Status.Paused && i.kil
 func (p Paused) IsForRepair() bool { return p.pause.By != "" }
 
 // PauseOnRequest is the precaution for a repair by hand, which may do anything to any Patroni.
-func (s Scope) PauseOnRequest(v view.View) (Return, error) {
+func (s Scope) PauseOnRequest(v view.View) Return {
 	r := Return{Paused: Live{Scope: s}.Choice(v)}
-	_, usesV2API := find(s.Instances, Instance.hasUsedV2API)
-	switch why := s.whyUnmanageable(); {
+	r.decideWithoutExcused(v)
+	switch {
 	case s.isKnownToBePaused(v):
-	case AcceptsWrites(v) && !usesV2API:
+	case AcceptsWrites(v) && !slices.ContainsFunc(s.Instances, Instance.hasUsedV2API):
 		r.Precaution = PauseFirst
-		if s.WhyPrimaryMayServe() == "" && r.AwaitedOnRequest() == "" {
-			r.excuseMissing(v)
-		}
-	case why != "":
-		return r, plan.RefusalSpec{
-			Safeguard: safeguard.PatroniPaused,
-			Found:     "no pause can be stored for " + s.Name() + ", and " + why,
-			Needed:    "an etcd that accepts writes, or Patronis that can be stopped without harm",
-			Hint:      advice.Say("stop no Patroni, because that demotes a primary in failsafe mode. Repair etcd first"),
-		}.Build()
 	default:
-		r.Precaution = HoldFirst
-		r.decideWithoutExcused(v) // no host is given up yet, because the repair may be to switch it on
-		r.Hold = filter(r.Instances, r.mustBeHeld)
-		r.warnOfSilentReplica(v)
+		r.Precaution = Fence
+		r.chooseFences(v, r.rivals(v))
 	}
-	return r, nil
+	return r
 }

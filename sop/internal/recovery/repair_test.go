@@ -45,6 +45,8 @@ func (o *outage) c(words string, changes ...func(*Instance)) *outage {
 
 func placed(on string, i Instance, changes []func(*Instance)) Instance {
 	i.Config.Name = i.Name
+	i.Config.Prefix = viewtest.ScopePrefix
+	i.Config.Path = "/etc/patroni.yml"
 	i.Config.Scope = viewtest.Scope
 	i.Config.Store = "etcd3"
 	i.Config.REST.Listen = on + ":8008"
@@ -97,19 +99,33 @@ func (o *outage) scope() Scope {
 }
 
 func (o *outage) precaution() string {
-	return describeReturn(o.scope().returnAfter(o.site.View(), o.repair))
+	return describeReturn(o.view(), o.scope().returnAfter(o.view(), o.repair))
 }
 
-func describeReturn(r Return) string {
-	words := []string{[]string{"nothing", "warn", "pause", "hold", "resume", "release", "leave", "keep"}[r.Precaution]}
-	for _, i := range r.Hold {
-		words = append(words, i.Name)
+// view gives each instance a file that can be edited.
+func (o *outage) view() view.View {
+	for _, i := range o.instances {
+		o.site.Edit(viewtest.FileOn(i.Host, "/etc/patroni.yml", viewtest.TextFile("scope: shop\n")))
 	}
-	if r.StartsPatroni() {
+	return o.site.View()
+}
+
+// describeReturn says in a few words what happens, such as "fence tag:b start" or "fence+pause stop:a stop:b doubt".
+func describeReturn(v view.View, r Return) string {
+	words := []string{[]string{"nothing", "fence", "fence+pause", "pause", "resume", "lift"}[r.Precaution]}
+	add := func(word string, instances []Instance) {
+		for _, i := range instances {
+			words = append(words, word+":"+i.Name)
+		}
+	}
+	add("tag", r.Tag)
+	add("stop", r.Stop)
+	add("unfenced", r.Unfenced)
+	if r.StartsPatroni(v) {
 		words = append(words, "start")
 	}
-	if r.Risk != "" {
-		words = append(words, "ask")
+	if len(r.RunningUnfenced()) > 0 {
+		words = append(words, "refuse")
 	}
 	if r.Resumes() && !r.IsChosen(r.Primary) {
 		words = append(words, "doubt")
@@ -132,7 +148,9 @@ func onV2API(i *Instance) {
 	i.Data.Config = []byte("{}")
 }
 
-func heldBy(target string) func(*Instance) { return func(i *Instance) { i.HeldBy = target } }
+func heldBy(target string) func(*Instance) {
+	return func(i *Instance) { i.Fence = view.Fence{By: target, Stopped: true} }
+}
 
 const (
 	aReplica     = "running replica"
@@ -144,109 +162,110 @@ const (
 func TestPrecautionOfARepair(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	o := newOutage
-	row("the replica lags", o(), "hold b")
+	row("the replica lags", o(), "fence stop:b start")
 	row("the run ends no outage", o().by(Repair{Target: "defrag"}), "nothing")
 	row("the primary serves", o().a("running primary"), "nothing")
-	row("it only reports its last role", o().a("answering primary", func(i *Instance) { i.Status.Role = "primary" }), "hold b")
+	row("it only reports its last role", o().a("answering primary", func(i *Instance) { i.Status.Role = "primary" }), "fence stop:b")
 	row("all Patronis are stopped", o().b(aDownReplica), "nothing")
-	row("only the primary's Patroni runs", o().a(aDownPrimary, portIsClosed).b(aDownReplica), "nothing")
+	row("only the primary's Patroni runs", o().a(aDownPrimary, portIsClosed).b(aDownReplica), "fence stop:b")
 	row("only one without data runs", o().b("empty", portIsClosed), "nothing")
 	alone := o()
 	alone.instances = alone.instances[1:]
 	row("there is no other instance", alone.serving(), "nothing")
 	row("the replica's database is not known", o().serving().b(aReplica, func(i *Instance) { i.WAL.SystemID = "" }), "pause doubt")
-	row("a reboot would start another replica", o().c(aDownReplica), "hold b c")
-	row("that one is disabled", o().c("disabled replica"), "hold b")
-	row("that one has no unit", o().c(aDownReplica, withoutUnit), "hold b")
-	row("a running one has no unit", o().b(aReplica, withoutUnit), "hold b")
-	row("they have diverged", o().b("running replica diverged"), "hold a b doubt")
-	row("they have diverged, and the primary runs", o().a(anOrphan).b("running replica diverged"), "hold b doubt")
+	row("a reboot would start another replica", o().c(aDownReplica), "fence stop:b stop:c start")
+	row("that one is disabled", o().c("disabled replica"), "fence stop:b start")
+	row("that one has no unit", o().c(aDownReplica, withoutUnit), "fence stop:b start")
+	row("a running one has no unit", o().b(aReplica, withoutUnit), "fence+pause unfenced:b refuse")
+	row("they have diverged", o().b("running replica diverged"), "fence+pause stop:a stop:b doubt")
+	row("they have diverged, and the primary runs", o().a(anOrphan).b("running replica diverged"), "fence+pause stop:a stop:b doubt")
 	row("it is paused", o().b(aReplica, savedPause, seesPause), "nothing")
-	row("only an old copy has a pause", o().a(aDownPrimary, savedPause), "hold b")
+	row("only an old copy has a pause", o().a(aDownPrimary, savedPause), "fence stop:b start")
 	row("the key has a pause", o().full("config", `{"pause":true}`), "nothing")
 	row("a standby cluster", o().full("config", `{"standby_cluster":{"host":"x"}}`), "nothing")
 	row("the keys are of another database", o().serving("initialize", "2"), "nothing")
 	row("the keys name no database", o().serving("initialize", ""), "pause")
-	row("an alarm", o().full("members/b", "{}"), "hold b")
+	row("an alarm", o().full("members/b", "{}"), "fence+pause tag:b")
 	row("a lockout", o().serving(), "pause")
 	row("the replica uses etcd", o().serving("members/b", "{}"), "nothing")
 	row("it sees that there is no leader", o().serving("members/b", "{}").b(aReplica, seesNoLeader), "nothing")
-	row("it sees the leader key", o().serving("members/b", "{}", "leader", "a"), "nothing")
+	row("it sees the leader key", o().serving("members/b", "{}", "leader", "a").by(Repair{LetsIn: true}), "nothing")
 	row("it misses the leader key", o().serving("members/b", "{}", "leader", "a").b(aReplica, seesNoLeader), "pause")
 	row("it has only its key", o().serving("members/b", "{}").b(aReplica, lostEtcd), "pause")
 	row("it gets a login", o().serving("members/b", "{}").by(Repair{LetsIn: true, GrantsAccess: true}), "pause")
 	row("a silent leader uses etcd", o().serving("members/a", "{}", "leader", "a").a(anOrphan, hangs), "nothing")
 	row("a dead leader has left its keys", o().serving("members/a", "{}", "leader", "a"), "pause")
-	row("the v2 API", o().b(aReplica, onV2API), "warn ask")
+	row("the v2 API", o().b(aReplica, onV2API), "fence stop:b start")
 	aliased := func() *outage { return o().a(aDownPrimary, listsOtherEtcd).b(aReplica, listsOtherEtcd) }
-	row("no file names a member", aliased(), "warn ask")
-	row("the keys are here all the same", aliased().full(), "hold b")
-	row("no REST API can be used", o().b(aDownReplica, hangs), "warn ask")
-	row("the replica waits for etcd", o().b(aDownReplica, portIsClosed), "hold b")
+	row("no file names a member", aliased(), "fence stop:b start")
+	row("the keys are here all the same", aliased().full(), "fence+pause tag:b")
+	row("no REST API can be used", o().b(aDownReplica, hangs), "fence stop:b start")
+	row("the replica waits for etcd", o().b(aDownReplica, portIsClosed), "fence stop:b start")
 }
 
 func TestNoPatroniIsStoppedWhileAPrimaryMayServe(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	o := newOutage
 	closed := func() *outage { return o().a(anOrphan, portIsClosed) }
-	row("its Patroni is dead", o().a(anOrphan), "hold b")
-	row("its Patroni hangs", o().a(anOrphan, hangs).b(aReplica, seesNoLeader), "warn ask")
-	row("its Patroni waits for etcd", closed().b(aReplica, seesNoLeader), "hold b")
-	row("the replica sees a leader", closed(), "warn ask")
-	row("the replica is in failsafe mode", closed().b(aReplica, seesNoLeader, inFailsafeMode), "warn ask")
-	row("it has the leader key", closed().b(aReplica, seesNoLeader).full("leader", "a"), "warn ask")
-	row("only Patroni knows that it is down", o().a("answering primary", func(i *Instance) { i.sources.Processes = activity.Processes{} }), "hold b")
-	row("a silent host feeds the replica", o().a("silent").b("running replica streaming"), "warn ask")
-	row("a silent host calls the replica", o().a("silent").b(aReplica, inFailsafeMode), "warn ask")
+	row("its Patroni is dead", o().a(anOrphan), "fence stop:b start")
+	row("its Patroni hangs", o().a(anOrphan, hangs).b(aReplica, seesNoLeader), "fence tag:b")
+	row("its Patroni waits for etcd", closed().b(aReplica, seesNoLeader), "fence stop:b")
+	row("the replica sees a leader", closed(), "fence tag:b")
+	row("the replica is in failsafe mode", closed().b(aReplica, seesNoLeader, inFailsafeMode), "fence tag:b")
+	row("it has the leader key", closed().b(aReplica, seesNoLeader).full("leader", "a"), "fence tag:b")
+	row("only Patroni knows that it is down", o().a("answering primary", func(i *Instance) { i.sources.Processes = activity.Processes{} }), "fence stop:b")
+	row("a silent host feeds the replica", o().a("silent").b("running replica streaming"), "fence tag:b unfenced:a")
+	row("a silent host calls the replica", o().a("silent").b(aReplica, inFailsafeMode), "fence tag:b unfenced:a")
 	withSilentC := func() *outage { return o().full().c("silent") }
-	row("a known primary has called it", withSilentC().b(aReplica, inFailsafeMode), "hold b ask")
-	row("a known primary feeds it", withSilentC().a(anOrphan).b("running replica streaming", followsA), "hold b ask")
-	row("an unknown one feeds it", withSilentC().a(anOrphan).b("running replica streaming"), "warn ask")
+	row("a known primary has called it", withSilentC().b(aReplica, inFailsafeMode), "fence+pause tag:b unfenced:c")
+	row("a known primary feeds it", withSilentC().a(anOrphan).b("running replica streaming", followsA), "fence+pause tag:b unfenced:c")
+	row("an unknown one feeds it", withSilentC().a(anOrphan).b("running replica streaming"), "fence tag:b unfenced:c")
 	row("it follows another address", withSilentC().a(anOrphan).b("running replica streaming",
-		func(i *Instance) { i.Data.Upstream = hostC }), "warn ask")
-	row("a known replica feeds it", withSilentC().a("running replica feeds").b("running replica streaming"), "hold b ask")
+		func(i *Instance) { i.Data.Upstream = hostC }), "fence tag:b unfenced:c")
+	row("a known replica feeds it", withSilentC().a("running replica feeds").b("running replica streaming"), "fence+pause tag:a tag:b unfenced:c doubt")
 	row("a host outside the inventory feeds it", o().a("silent", func(i *Instance) { i.Unread = errNotFound }).
-		b("running replica streaming"), "warn ask")
-	row("no host is silent", o().a(anOrphan).b("running replica streaming"), "hold b")
+		b("running replica streaming"), "fence tag:b unfenced:a")
+	row("no host is silent", o().a(anOrphan).b("running replica streaming"), "fence stop:b start")
 }
 
 func TestRepairAfterAnEarlierRun(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	held := func(by string) *outage { return newOutage().b(aDownReplica, heldBy(by)) }
 	again := Repair{Target: "startMember"}
-	row("etcd is still away", held("startMember"), "hold b")
+	row("etcd is still away", held("startMember"), "fence stop:b start")
 	row("it stays away", held("startMember").by(again), "nothing")
 	row("it is back", held("startMember").serving().by(again), "pause")
-	row("another command has begun", held("alarm:disarm").serving().by(again), "nothing")
+	row("another command has begun", held("alarm:disarm").serving().by(again), "pause")
+	row("and this one starts no member", held("alarm:disarm").serving().by(Repair{Target: "defrag"}), "nothing")
 	row("startCluster finishes any", held("pausePatroni").serving().by(Repair{Target: "startCluster"}), "pause")
-	row("the primary is back", held("startMember").serving().a("running primary"), "release")
-	row("it may be back", held("startMember").serving().a(anOrphan, hangs), "release ask")
+	row("the primary is back", held("startMember").serving().a("running primary"), "fence")
+	row("it may be back", held("startMember").serving().a(anOrphan, hangs), "fence stop:b")
 	row("its own pause", newOutage().pausedBy("startMember").by(again), "resume")
 	row("the pause of another repair", newOutage().pausedBy("enableAuth"), "resume")
 	row("the pause that a user has asked for", newOutage().pausedBy("pausePatroni"), "nothing")
-	row("the only Patroni that answered is held", held("startMember").a(aDownPrimary, hangs), "hold b")
+	row("the only Patroni that answered is held", held("startMember").a(aDownPrimary, hangs), "fence stop:b")
 }
 
 func TestRepairWithASilentHost(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	noA := func() *outage { return newOutage().a("silent") }
-	row("the primary's", noA(), "leave ask")
-	row("the primary's, and the replica is stopped", noA().b(aDownReplica), "nothing")
-	row("the primary's, in a lockout", noA().serving(), "pause ask")
-	row("it has left its key", noA().serving("members/a", `{"role":"primary","xlog_location":9}`), "pause ask")
-	row("it runs, demoted", noA().serving("members/a", `{"role":"replica","xlog_location":9}`), "pause ask doubt")
-	row("it runs, and has no more", noA().serving("members/a", `{"role":"replica","xlog_location":5}`), "pause ask")
-	row("the replica lags too far", noA().serving("config", `{"maximum_lag_on_failover":0}`), "pause ask doubt")
-	row("the replica has missed a failover", noA().serving("history", `[[1,3,"x"]]`), "pause ask doubt")
+	row("the primary's", noA(), "fence stop:b unfenced:a")
+	row("the primary's, and the replica is stopped", noA().b(aDownReplica), "fence stop:b unfenced:a")
+	row("the primary's, in a lockout", noA().serving(), "pause doubt")
+	row("it has left its key", noA().serving("members/a", `{"role":"primary","xlog_location":9}`), "pause doubt")
+	row("it runs, demoted", noA().serving("members/a", `{"role":"replica","xlog_location":9}`), "pause doubt")
+	row("it runs, and has no more", noA().serving("members/a", `{"role":"replica","xlog_location":5}`), "pause doubt")
+	row("the replica lags too far", noA().serving("config", `{"maximum_lag_on_failover":0}`), "pause doubt")
+	row("the replica has missed a failover", noA().serving("history", `[[1,3,"x"]]`), "pause doubt")
 	row("the replica has the leader key", noA().serving("leader", "b"), "pause")
-	row("another host is silent too", noA().b(aReplica, followsA).c("silent").serving(), "pause ask doubt")
-	row("the replica may not be promoted", noA().b("stopped replica nofailover", portIsClosed), "hold b")
+	row("another host is silent too", noA().b(aReplica, followsA).c("silent").serving(), "pause doubt")
+	row("the replica may not be promoted", noA().b("stopped replica nofailover", portIsClosed), "fence+pause stop:b unfenced:a")
 	const synchronous = `{"synchronous_mode":true}`
-	row("no standby was synchronous", noA().b(aReplica, withoutName).serving("config", synchronous), "pause ask doubt")
-	row("another one was", noA().serving("config", synchronous, "sync", `{"sync_standby":"c"}`), "pause ask doubt")
-	row("the replica was", noA().serving("config", synchronous, "sync", `{"sync_standby":"b"}`), "pause ask")
+	row("no standby was synchronous", noA().b(aReplica, withoutName).serving("config", synchronous), "pause doubt")
+	row("another one was", noA().serving("config", synchronous, "sync", `{"sync_standby":"c"}`), "pause doubt")
+	row("the replica was", noA().serving("config", synchronous, "sync", `{"sync_standby":"b"}`), "pause doubt")
 	for _, key := range []string{"members/a", "status", "history", "config"} {
-		row("the key "+key+" cannot be decoded", noA().serving(key, "{"), "pause ask doubt")
+		row("the key "+key+" cannot be decoded", noA().serving(key, "{"), "pause doubt")
 	}
 
 	noC := func() *outage { return newOutage().c("silent") }
@@ -255,11 +274,11 @@ func TestRepairWithASilentHost(t *testing.T) {
 	row("the primary has lost WAL", noC().serving("status", `{"optime":10}`), "pause doubt")
 	row("etcd has no position", noC().serving("status", "{}"), "pause doubt")
 	row("there was a failover", noC().serving("history", `[[1,3,"x"]]`), "pause doubt")
-	row("no instance is known to have led", noC().a(aReplica).serving(), "pause ask")
-	row("it would hear of no better instance", newOutage().b("silent"), "nothing ask")
+	row("no instance is known to have led", noC().a(aReplica).serving(), "pause doubt")
+	row("it would hear of no better instance", newOutage().b("silent"), "fence+pause stop:a unfenced:b doubt")
 	row("it has etcd already", newOutage().b("silent").serving(), "nothing")
-	row("it would ask the demoted primary", noC().a("running replica demoted", startedAt(1)), "hold b")
-	row("that one is held for a doubt", noC().a("running replica demoted"), "hold a b ask doubt")
+	row("it would ask the demoted primary", noC().a("running replica demoted", startedAt(1)), "fence+pause stop:b unfenced:c")
+	row("that one is held for a doubt", noC().a("running replica demoted"), "fence+pause stop:a stop:b unfenced:c doubt")
 }
 
 func TestWhichHostStaysExcused(t *testing.T) {
@@ -278,9 +297,9 @@ func TestWhenARepairReadsTheDataDirectories(t *testing.T) {
 		return viewtest.New().Postgres(viewtest.Scope, hostA, hostB).Patroni("a", hostA, changes...).
 			With(withDatabase, hostA).With(withSavedConfig, hostA)
 	}
-	record := viewtest.TextFile(string(view.Hold{By: "startMember"}.Record()))
+	record := viewtest.TextFile(string(view.Fence{By: "startMember", Stopped: true}.Record()))
 	held := func() *viewtest.Site {
-		return site(viewtest.Stopped).Edit(viewtest.FileOn(hostA, view.HoldRecordPath("patroni.service"), record))
+		return site(viewtest.Stopped).Edit(viewtest.FileOn(hostA, view.FenceRecordPath("patroni.service"), record))
 	}
 	row := viewtest.Rows(t, func(v view.View) bool { return MayNeedPrecaution(v) && Repair{LetsIn: true}.GivesEtcdBack(v) })
 	row("a replica waits", site(), true)
@@ -309,19 +328,15 @@ func TestSilentHolderOfTheLeaderKeyIsWaitedFor(t *testing.T) {
 
 func TestPauseOnRequest(t *testing.T) {
 	row := viewtest.RowsOf(t, func(o *outage) string {
-		r, err := o.scope().PauseOnRequest(o.site.View())
-		if err != nil {
-			return "refused"
-		}
-		return describeReturn(r)
+		return strings.TrimSuffix(describeReturn(o.view(), o.scope().PauseOnRequest(o.view())), " start") // it starts nothing
 	})
 	row("etcd serves", newOutage().serving(), "pause")
-	row("the v2 API", newOutage().serving().b(aReplica, onV2API), "refused")
-	row("etcd is away", newOutage(), "hold b")
-	row("a copy may end before the repair", newOutage().c("empty", busyWith(activity.BaseBackup)), "hold a b c doubt")
-	row("a primary serves without it", newOutage().a("running primary"), "refused")
-	row("the primary's host may come back", newOutage().a("silent"), "hold b doubt")
-	row("a replica's host may come back", newOutage().a(aReplica, startedAt(1)).b("silent"), "hold")
+	row("the v2 API", newOutage().serving().b(aReplica, onV2API), "fence tag:b")
+	row("etcd is away", newOutage(), "fence stop:b")
+	row("a copy may end before the repair", newOutage().c("empty", busyWith(activity.BaseBackup)), "fence tag:c stop:b")
+	row("a primary serves without it", newOutage().a("running primary"), "fence tag:b")
+	row("the primary's host may come back", newOutage().a("silent"), "fence stop:b unfenced:a")
+	row("a replica's host may come back", newOutage().a(aReplica, startedAt(1)).b("silent"), "fence unfenced:b")
 }
 
 func TestWhichPatroniNeedsARestart(t *testing.T) {

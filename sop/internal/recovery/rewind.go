@@ -174,13 +174,3 @@ func (s Scope) canCopy(i Instance) bool {
 	mayDemotePrimary := i.hasActivePatroni() && s.hasServingLeader()
 	return i.hasReadableData() && !i.standing.isSnapshot && !mayDemotePrimary && !i.State().EndsByItself()
 }
-
-// GivenUpWithData returns the instances that a waiver has given up, and whose rows can still be saved.
-func (p Paused) GivenUpWithData() (all []Instance) {
-	for _, d := range p.Doubts {
-		if d.standing.isGivenUp && p.canCopy(d.Instance) {
-			all = append(all, d.Instance)
-		}
-	}
-	return all
-}

@@ -157,7 +157,7 @@ func (s site) scope(prefix string, keys dcs.Keys, named map[string]string, remem
 		if i.Name == "" {
 			scope.Instances[n].usualNames = usualNamesOn(s.view, i.Host)
 		}
-		if i.Data.Upstream != "" && slices.ContainsFunc(scope.Instances, Instance.isSilent) {
+		if i.Data.Upstream != "" && slices.ContainsFunc(scope.Instances, Instance.IsSilent) {
 			scope.Instances[n].upstreamHost = s.hostAt(i.Data.Upstream)
 		}
 	}

@@ -14,31 +14,6 @@ import (
 // whatever its lag and whenever it is scheduled for. So a pause moves that key into its record, and the resume
 // puts a scheduled switchover back.
 
-// mayPromoteWrongly reports whether the key "failover" could cost rows while only the leader key is kept.
-func (w *KeyWatch) mayPromoteWrongly(keys dcs.Keys, now time.Time) bool {
-	if !mayHavePendingFailover(keys) {
-		return false
-	}
-	request, _ := keys.Failover() // one that cannot be decoded has no schedule
-	at, isScheduled := request.Schedule()
-	mayBeDue := !isScheduled || at.Sub(now).Abs() <= w.limit
-	if mayBeDue || w.GivesUp != "" {
-		return true
-	}
-	// If the primary fails to start, the candidate must be one that Patroni would accept in a failover.
-	maxLag := Scope{keys: keys}.config().MaxLagOnFailover()
-	mayLagTooFar := func(i Instance) bool { return !i.isComparable() || i.WAL.End+maxLag < w.Primary.WAL.End }
-	if request.Candidate == "" {
-		return slices.ContainsFunc(w.Instances, mayLagTooFar)
-	}
-	candidate, _ := w.named(request.Candidate)
-	// It also wins against a replica with more rows, which would win an ordinary failover.
-	mayHaveMore := func(i Instance) bool {
-		return !i.is(w.Primary) && (!i.isComparable() || CompareWAL(i, candidate) > 0)
-	}
-	return mayLagTooFar(candidate) || slices.ContainsFunc(w.Instances, mayHaveMore)
-}
-
 // operatorsRequest returns the key "failover", unless it is empty, or a recovery has written it.
 func (s Scope) operatorsRequest() string {
 	request, _ := s.keys.Failover() // one that cannot be decoded is recorded too, to be reported

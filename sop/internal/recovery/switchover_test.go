@@ -16,28 +16,6 @@ func switchover(leader, candidate string, in time.Duration) string {
 	return fmt.Sprintf(`{"leader":%q,"member":%q,"scheduled_at":%q}`, leader, candidate, at)
 }
 
-func TestWhichSwitchoverNeedsAPause(t *testing.T) {
-	row := viewtest.RowsOf(t, moment.verdict)
-	with := func(o *outage, request string, maxLag int) moment {
-		config := fmt.Sprintf(`{"maximum_lag_on_failover":%d}`, maxLag)
-		return moment{outage: o, holder: "a", more: map[string]string{"failover": request, "config": config}}
-	}
-	o := stoppedEtcd // b lacks 4 bytes
-	row("it is for the night", with(o(), switchover("a", "b", time.Hour), 4), "renew")
-	row("it is due soon", with(o(), switchover("a", "b", 30*time.Second), 4), "pause")
-	row("it was due a moment ago", with(o(), switchover("a", "b", -10*time.Second), 4), "pause")
-	row("it is stale, so Patroni deletes it", with(o(), switchover("a", "b", -time.Hour), 4), "renew")
-	row("its time cannot be read", with(o(), `{"leader":"a","scheduled_at":"tonight"}`, 4), "pause")
-	row("the candidate lags too far", with(o(), switchover("a", "b", time.Hour), 3), "pause")
-	row("the candidate is silent", with(o().c("silent"), switchover("a", "c", time.Hour), 100), "pause")
-	row("another replica is", with(o().c("silent"), switchover("a", "b", time.Hour), 4), "pause")
-	row("another replica has more rows", with(o().c(aReplica, followsA), switchover("a", "c", time.Hour), 100), "pause")
-	row("it has fewer", with(o().c(aReplica, followsA), switchover("a", "b", time.Hour), 100), "renew")
-	row("any replica may be the candidate", with(o(), switchover("a", "", time.Hour), 4), "renew")
-	row("and one lags too far", with(o(), switchover("a", "", time.Hour), 3), "pause")
-	row("the key is going to expire", with(o().a("silent").c(aReplica, followsA), switchover("a", "c", time.Hour), 4), "pause")
-}
-
 func TestWhichRequestAResumePutsBack(t *testing.T) {
 	row := viewtest.RowsOf(t, func(request string) string {
 		scope := scopeOf("", instance("a running primary", 1, 9), instance("b stopped replica", 1, 5),

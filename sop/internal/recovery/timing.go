@@ -22,9 +22,6 @@ func (s Scope) Timing(v view.View) Timing { return timingOf(s.knownConfig(v)) }
 // ReadTime is how long a Patroni may take to read a change from etcd.
 func (t Timing) ReadTime() time.Duration { return t.LoopWait + 2*t.RetryTimeout }
 
-// reconnectTime is how long a Patroni may take to use etcd after a repair, even if it has only just been started.
-func (t Timing) reconnectTime() time.Duration { return 2*t.LoopWait + t.RetryTimeout + 10*time.Second }
-
 // ReturnTime covers the expiry of a leader key, a leader race and a promotion. A busy host is no faster with
 // shorter settings, so it is at least that of Patroni's defaults.
 func (t Timing) ReturnTime() time.Duration {

@@ -53,7 +53,7 @@ func preparePatronis(v view.View, p health.PostgresView) (r EndpointUpdate) {
 		c, mustReload := r.writeLogins(v, h, clients.Patroni)
 		if mustReload {
 			r.add(view.PatroniConf, []string{h}, reloadForLogin(c, p, PostgresHealthy(p)))
-			r.warn(view.PatroniConf, h, reloadWarnings(v, h)...)
+			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
 		}
 		if mustReload || isReloadUnconfirmed(v, h) {
 			reloaded = append(reloaded, h)

@@ -89,7 +89,7 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 				Needs: []plan.Safeguard{PostgresHealthy(p)},
 			}, fact.OtherHosts(p.Hosts...)))
 			r.Needs = append(r.Needs, PostgresHealthy(p))
-			r.warn(view.PatroniConf, h, reloadWarnings(v, h)...)
+			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
 		case was.Told.IsZero() || v.Taken.Sub(was.Told) > RecheckWindow:
 			continue
 		}
@@ -218,10 +218,10 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 	}.Build())
 }
 
-// reloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
+// ReloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
 // as that can be known. It returns nil if no difference is known, if a reload is already pending,
 // or if the file has not changed since etcdrill last reloaded Patroni.
-func reloadWarnings(v view.View, name string) []advice.Note {
+func ReloadWarnings(v view.View, name string) []advice.Note {
 	h := view.HostOrZero(v, name)
 	content := h.Facts.Files[view.PatroniClient(h).Path].Content
 	sum := sha256.Sum256(content)

@@ -20,14 +20,13 @@ import (
 // A PostgresProblem says why the clients of a PostgreSQL cluster cannot rely on it.
 type PostgresProblem struct {
 	Cluster, Text string
+	Host          string // of the instance, if it is about one
 	// MayPass is set if Patroni may repair it by itself.
 	MayPass bool
 	// Remedy has the commands that repair it, if they are known. Manual is what a person has to do before them.
-	Remedy []advice.Command
-	Manual string
-	// AwaitedHost is the silent host of the last primary, if Remedy would give up its rows.
-	AwaitedHost string
-	isPause     bool
+	Remedy  []advice.Command
+	Manual  string
+	isPause bool
 	// onlyAfterSwitchover is set if the clients are served until the primary changes.
 	onlyAfterSwitchover bool
 }
@@ -58,7 +57,7 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 		isPaused[p.Cluster] = true
 		all = append(all, p)
 	}
-	all = append(all, HeldPatronis(v)...)
+	all = append(all, FencesLeft(v)...)
 	for _, name := range PostgresClusters(v) {
 		p := health.PostgresState(v, name)
 		if isPaused[name] || !hasPatroniOnThisEtcd(v, p) {
@@ -92,24 +91,6 @@ func PausesLeft(v view.View) (all []PostgresProblem) {
 	return all
 }
 
-// UnrecordedStops returns a problem for each Patroni that a plan has stopped on a host that it could not write to.
-// One that was stopped before may have the only copy of some rows, so the advice to start it last would lose them.
-func UnrecordedStops(pl plan.Plan, v view.View) (all []PostgresProblem) {
-	for _, s := range pl.Steps() {
-		call, _ := plan.SystemctlOf(s.Act)
-		stopsIt := s.ID == plan.StepStopPatroni && !plan.StepExtrasOf(&s).WasStopped
-		if !stopsIt || s.Until(v) != nil || view.HeldBy(view.HostOrZero(v, s.Host), call.Unit) != "" {
-			continue
-		}
-		all = append(all, PostgresProblem{
-			Text:   "Patroni on " + s.Host + " is stopped",
-			Manual: "wait until its cluster has a primary",
-			Remedy: []advice.Command{advice.RunOnHost(s.Host, shell.Join("systemctl", "start", call.Unit))},
-		})
-	}
-	return all
-}
-
 // KeptSlotWarnings name the replication slots that a recovery has added to ignore_slots in a configuration.
 func KeptSlotWarnings(scope string, primary recovery.Instance, config string) (warnings []advice.Note) {
 	for _, slot := range recovery.KeptSlots(config) {
@@ -119,24 +100,6 @@ func KeptSlotWarnings(scope string, primary recovery.Instance, config string) (w
 		warnings = append(warnings, kept.In(scope).Advise(". To drop it, run %s", drop))
 	}
 	return warnings
-}
-
-// HeldPatronis returns a problem for each Patroni that is stopped for a repair.
-func HeldPatronis(v view.View) (all []PostgresProblem) {
-	for _, i := range recovery.HeldInstances(v) {
-		pg, _ := v.Wanted.PostgresOn(i.Host)
-		problem := PostgresProblem{
-			Cluster:     pg.Cluster,
-			Text:        fmt.Sprintf("%s has stopped Patroni of %s for a repair, and blocked its start", i.HeldBy, i),
-			Remedy:      []advice.Command{advice.Run(advice.TargetStartCluster)},
-			AwaitedHost: recovery.AwaitedPrimaryOf(v, i),
-		}
-		if problem.AwaitedHost != "" {
-			problem.Manual = "to keep the last primary's rows, bring " + problem.AwaitedHost + " back"
-		}
-		all = append(all, problem)
-	}
-	return all
 }
 
 // withWayOutOfPause adds the remedy if a pause keeps Patroni from starting a primary.

@@ -13,9 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// ErrScopesUnread means that an observation lacks view.LiveScopes.
-var ErrScopesUnread = errors.New("the keys of Patroni could not be read")
-
 // PauseScope returns the step that pauses a scope in the running cluster.
 func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Step {
 	step := plan.Reading(plan.Step{
@@ -24,7 +21,7 @@ func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Ste
 		Act:   pause,
 		Until: func(v view.View) error {
 			if !view.HasReadKeysOf(v, s.Prefix) {
-				return ErrScopesUnread
+				return recovery.ErrKeysUnread
 			}
 			if now, exists := recovery.LiveScope(v, s.Prefix); exists && !now.IsPaused() {
 				return fmt.Errorf("%s is not paused", s.Name())
@@ -37,77 +34,76 @@ func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Ste
 
 // pauseForRepair is PauseScope for a run of some target.
 func pauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
-	pause := PauseScope(v, r.Scope, plan.PausePatroni{Prefix: r.Prefix, By: target, GivesUp: r.GivesUp})
+	pause := PauseScope(v, r.Scope, plan.PausePatroni{Prefix: r.Prefix, By: target})
 	return plan.ForClient("patroni", WithSafeguards(pause, guard.NoAlarm()))[0]
 }
 
 // BeforeRepair returns the steps of a precaution that come before etcd is back.
 func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
-	switch {
-	case r.Precaution == recovery.PauseFirst, r.Precaution == recovery.KeepPause && recovery.AcceptsWrites(v):
+	if r.Precaution == recovery.PauseFirst {
 		return []plan.Step{pauseForRepair(v, r, target)}
-	case r.StartsPatroni() && !dependsOnOwnMember(v, r.Primary):
-		return plan.ForClient("patroni", plan.ForScope(r.Prefix, startChosen(r))...)
 	}
-	return plan.ForScope(r.Prefix, holdPatronis(v, r, target)...)
+	return plan.ForScope(r.Prefix, setFences(v, r, target)...)
+}
+
+// StartBeforeRepair returns the step that starts the Patroni of the chosen instance, unless that has to wait for etcd.
+func StartBeforeRepair(v view.View, r recovery.Return) []plan.Step {
+	if !r.StartsPatroni(v) || startsAfterRepair(v, r) {
+		return nil
+	}
+	return plan.ForClient("patroni", plan.ForScope(r.Prefix, startChosen(v, r))...)
 }
 
 // AfterRepair returns the steps that then give the scope its primary, and undo the precaution.
 func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
-	s := pausedScope{Scope: r.Scope, hosts: r.Hosts(v), held: r.Held(), restarts: true}
-	for _, i := range toHold(v, r) {
-		if !s.holds(i) {
-			s.held = append(s.held, i)
-		}
-	}
+	s := pausedScope{Scope: r.Scope, target: target, hosts: r.Hosts(v), fenced: fencesAfter(v, r, target), restarts: true}
 	if live, exists := recovery.LiveScope(v, r.Prefix); exists && !live.IsPaused() {
 		s.unpausedRevision = &live.ConfigRevision
 	}
-	if r.Primary.Host != "" && r.IsChosen(r.Primary) {
-		s.chosen = &r.Primary
+	if leader, isUndisputed := r.Undisputed(v); isUndisputed {
+		s.chosen = &leader
 	}
 	switch r.Precaution {
-	case recovery.LeaveToPatroni, recovery.KeepKey:
-		s.hosts = slices.DeleteFunc(s.hosts, func(name string) bool { return !view.HostOrZero(v, name).Reachable() })
-		if r.StartsPatroni() && dependsOnOwnMember(v, r.Primary) {
-			return s.inLane(v, startChosen(r), waitForPrimary(v, r, target))
-		}
-		return s.inLane(v, waitForPrimary(v, r, target))
-	case recovery.HoldFirst:
-		underPause := s.steps(v)
-		if r.HoldDelaysFailover(v) {
-			underPause = s.stepsAwaiting(v, awaitedPrimary(v, r, target, s.resume().Until))
-		}
-		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(v, r)...), underPause)
+	case recovery.Fence:
+		return s.withoutPause(v, r)
+	case recovery.FenceAndPause:
+		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(r)...), s.steps(v))
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
-	case recovery.KeepPause:
-		if !recovery.AcceptsWrites(v) { // otherwise the pause has come first
-			return s.inLane(v, pauseForRepair(v, r, target))
-		}
-	case recovery.OnlyRelease:
-		return s.inLane(v, release(v, s.held)...)
+	case recovery.OnlyLift:
+		return s.inLane(v, s.lift(v, s.fenced, isProtected(s.Scope))...)
 	}
 	return nil
 }
 
-// stepsAwaiting is steps with a wait for the silent last primary before the election. If that host answers, the run
-// makes a new plan there, because this one has no steps that start its instance.
-func (s pausedScope) stepsAwaiting(v view.View, last *plan.AwaitedPrimary) []plan.Step {
-	s.chosen = nil // all Patronis are started first, because a new plan knows only the stops that have a record
-	steps := s.steps(v)
-	answers := func(v view.View) error {
-		_, err := view.HostFacts(v, last.Host)
-		return err
+// withoutPause returns the steps for a scope whose chosen instance takes the lead by itself.
+func (s pausedScope) withoutPause(v view.View, r recovery.Return) []plan.Step {
+	var steps, exclusions []plan.Step
+	others := s.fenced
+	if s.chosen != nil {
+		var chosen []recovery.Instance
+		chosen, others = s.chosenAndOthers(v, s.fenced)
+		steps = s.lift(v, chosen)
 	}
-	election := slices.IndexFunc(steps, func(step plan.Step) bool { return step.ID == plan.StepElectPrimary })
-	for n, step := range steps[:election] {
-		if step.Act == nil {
-			steps[n].Until = plan.AnyOf(answers, step.Until)
-		}
+	if r.StartsPatroni(v) && startsAfterRepair(v, r) {
+		steps = append(steps, startChosen(v, r))
 	}
-	plan.StepExtrasOf(&steps[election]).AwaitedPrimary = last
-	return steps
+	neverSpared := func(view.View) error { return errors.New("a waiver gives up its rows") }
+	for _, i := range r.ToExclude(v) {
+		exclusions = append(exclusions, exclude(v, s.withFence(i), s.target, neverSpared)...)
+	}
+	steps = slices.Concat(
+		steps,
+		[]plan.Step{waitForPrimary(v, r)},
+		awaitStops(r),
+		exclusions,
+		s.lift(v, others, isProtected(s.Scope)),
+	)
+	return s.inLane(v, steps...)
+}
+
+func startsAfterRepair(v view.View, r recovery.Return) bool {
+	return r.Primary.Fence.Exists() || dependsOnOwnMember(v, r.Primary)
 }
 
 // dependsOnOwnMember reports whether a Patroni has to be started after the repair. By Requires= or Wants= it could
@@ -118,50 +114,41 @@ func dependsOnOwnMember(v view.View, i recovery.Instance) bool {
 }
 
 // startChosen starts the Patroni of the chosen instance, unless that would now have it rewound.
-func startChosen(r recovery.Return) plan.Step {
+func startChosen(v view.View, r recovery.Return) plan.Step {
 	i := r.Primary
 	s := plan.Step{
 		ID:    plan.StepStartPatroni,
 		Title: "start Patroni of " + i.Name + ", which has the newest data",
 		Host:  i.Host,
+		Needs: []plan.Safeguard{rewindsNoRows(i)},
 		Act:   clientUnitAction(i.Host, i.Config.Unit, host.Start),
 		Until: func(v view.View) error {
-			if !unitOfPatroni(v, i).Runs() && r.CheckNotOvertaken(view.LiveKeysOf(v, r.Prefix)) == nil {
+			if !unitOfPatroni(v, i).Runs() {
 				return fmt.Errorf("%s on %s is stopped", i.Config.Unit, i.Host)
 			}
 			return nil
 		},
 	}
 	plan.StepExtrasOf(&s).IfItFails = "Patroni of " + i.String() + " has not started"
-	return s
+	return plan.Reading(s, fact.OtherHosts(r.Hosts(v)...))
 }
 
-// waitForPrimary waits for the instance that Patroni makes the primary.
-func waitForPrimary(v view.View, r recovery.Return, target string) plan.Step {
+// waitForPrimary waits for the instance that Patroni makes the primary. If there is none, the next plan finds fences
+// beside an etcd that accepts writes, and so pauses the scope.
+func waitForPrimary(v view.View, r recovery.Return) plan.Step {
+	watch := &recovery.PrimaryWatch{Return: r}
 	s := plan.Step{
-		ID:    plan.StepWaitPrimary,
-		Title: "wait until " + r.Name() + " has a primary",
-		Until: func(v view.View) error {
-			live, exists := recovery.LiveScope(v, r.Prefix)
-			if !exists {
-				return ErrScopesUnread
-			}
-			return live.CheckHasPrimary()
-		},
+		ID:       plan.StepWaitPrimary,
+		Title:    "wait until " + r.Name() + " has a primary",
+		Until:    watch.Check,
 		Patience: plan.Settling,
 		Longer:   r.Timing(v).ReturnTime(),
 	}
-	if r.Precaution == recovery.KeepKey {
-		s.Title = "keep the leader key, and " + s.Title
-		plan.StepExtrasOf(&s).KeepsKey = &plan.PausePatroni{Prefix: r.Prefix, By: target, GivesUp: r.GivesUp}
+	if !r.HasFences() {
+		return s
 	}
-	if r.KeyDelaysFailover(v, target) {
-		plan.StepExtrasOf(&s).AwaitedPrimary = awaitedPrimary(v, r, target, s.Until)
+	if r.MayNeedCrashRecovery(v) {
+		s.Longer += recovery.CrashRecoveryTime
 	}
-	return s
-}
-
-func awaitedPrimary(v view.View, r recovery.Return, target string, tooLate plan.Condition) *plan.AwaitedPrimary {
-	pause := plan.Independently([]plan.Step{pauseForRepair(v, r, target)})[0]
-	return &plan.AwaitedPrimary{Host: r.GivesUp, TooLate: tooLate, Pause: pause}
+	return withAlternative(s)
 }

@@ -30,7 +30,7 @@ func ResumeScopes(v view.View, id uint64, snapshot view.Saved, except ...string)
 	}
 	for _, scope := range scopes {
 		if !slices.Contains(except, scope.Prefix) {
-			s := pausedScope{Scope: scope, clusterID: id, hosts: scope.Hosts(v), held: scope.Held()}
+			s := pausedScope{Scope: scope, clusterID: id, target: view.UnknownTarget, hosts: scope.Hosts(v), fenced: scope.Fenced()}
 			s.restarts = slices.ContainsFunc(scope.Instances, func(i recovery.Instance) bool { return isStranded(v, i) })
 			steps = append(steps, s.steps(v)...)
 		}
@@ -64,7 +64,8 @@ type pausedScope struct {
 	recovery.Scope
 	clusterID uint64 // zero if the run does not replace the cluster
 	hosts     []string
-	held      []recovery.Instance // a run has stopped their Patronis, or this one will
+	target    string              // for the record of an exclusion
+	fenced    []recovery.Instance // with the fences that they have, or that this run gives them
 	restarts  bool                // see restartLockedOut
 	// chosen is the instance that a repair expects to lead. The steps for the others do not hold it up.
 	chosen *recovery.Instance
@@ -72,9 +73,12 @@ type pausedScope struct {
 	unpausedRevision *int64
 }
 
-func (s pausedScope) holds(i recovery.Instance) bool {
-	_, isHeld := recovery.Scope{Instances: s.held}.Instance(i.Host, i.Config.Path)
-	return isHeld
+// withFence returns an instance with the fence that it has after the repair.
+func (s pausedScope) withFence(i recovery.Instance) recovery.Instance {
+	if fenced, found := (recovery.Scope{Instances: s.fenced}).Instance(i.Host, i.Config.Path); found {
+		return fenced
+	}
+	return i
 }
 
 func (s pausedScope) isItsCluster(v view.View) bool {
@@ -93,35 +97,80 @@ func (s pausedScope) awaitsPause(v view.View) bool {
 func (s pausedScope) steps(v view.View) []plan.Step {
 	var startPatroni, startPostgres []plan.Step
 	for _, i := range s.Instances {
-		isStartedByRelease := s.holds(i) && len(UnitsStoppedWith(v, i)) > 0
-		if i.Config.Unit != "" && !i.PatroniRuns && !i.IsRetired() && !isStartedByRelease {
+		if i.IsExcluded() {
+			continue
+		}
+		isStartedByLift := len(s.withFence(i).Fence.Units) > 0
+		if i.Config.Unit != "" && !i.PatroniRuns && !i.IsRetired() && !isStartedByLift {
 			startPatroni = append(startPatroni, s.startPatroni(i))
 		}
 		if i.Config.Path != "" && !i.IsRetired() {
 			startPostgres = append(startPostgres, s.startPostgres(i))
 		}
 	}
-	heldFirst, heldLater := s.chosenAndOthers(s.held)
-	first, later := s.chosenAndOthers(s.LeaderFirst())
+	fencedFirst, fencedLater := s.chosenAndOthers(v, s.fenced)
+	first, later := s.chosenAndOthers(v, s.LeaderFirst())
 	steps := slices.Concat(
 		[]plan.Step{s.recordDivergence()},
-		release(v, heldFirst),
+		s.lift(v, fencedFirst, isProtected(s.Scope)),
 		s.restartLockedOut(v, first),
 		startPatroni,
 		[]plan.Step{s.waitForPatroni(v)},
 		startPostgres,
-		[]plan.Step{s.waitForPositions(), s.elect()},
-		release(v, heldLater),
+		[]plan.Step{s.waitForPositions(v)},
+		s.exclusions(v),
+		[]plan.Step{s.elect()},
+		s.lift(v, fencedLater, isProtected(s.Scope)),
 		s.restartLockedOut(v, later),
 		[]plan.Step{s.waitForLeader(v), s.resume()},
 	)
+	for n, step := range steps {
+		if step.Act == nil && slices.ContainsFunc(s.Instances, recovery.Instance.IsSilent) {
+			steps[n] = withAlternative(step) // see checkHasStepsFor
+		}
+	}
 	return s.inLane(v, steps...)
 }
 
-// chosenAndOthers divides some instances. Without a chosen one, all come first.
-func (s pausedScope) chosenAndOthers(all []recovery.Instance) (first, later []recovery.Instance) {
+// checkHasStepsFor ends a wait if a host has come back with an instance that has to be started or excluded. The next
+// plan has the steps for that.
+func (s pausedScope) checkHasStepsFor(v view.View, p recovery.Paused) error {
+	for _, now := range append(p.ToExclude(v), p.Primary) {
+		wasSilent := func(i recovery.Instance) bool { return i.IsSilent() && i.Host == now.Host }
+		if slices.ContainsFunc(s.Instances, wasSilent) {
+			return plan.FinalError{Err: errors.New(now.Host + " answers again")}
+		}
+	}
+	return nil
+}
+
+// exclusions has steps for each instance that the rule may give up, or that an interrupted run has begun to exclude.
+func (s pausedScope) exclusions(v view.View) (steps []plan.Step) {
+	for _, i := range s.Instances {
+		isUnfinished := i.IsExcluded() && !i.PatroniIsOff()
+		mayBeGivenUp := recovery.HasWaiver(v, i) && i.Config.Unit != "" && !i.IsExcluded()
+		if !isUnfinished && !mayBeGivenUp {
+			continue
+		}
+		isSpared := s.when(func(p recovery.Paused, v view.View) error {
+			if p.Obstacle(v) == nil && isAmong(p.ToExclude(v), i) {
+				return fmt.Errorf("%s is given up, and has no fence", i)
+			}
+			return nil
+		})
+		steps = append(steps, exclude(v, s.withFence(i), s.target, isSpared)...)
+	}
+	return steps
+}
+
+// chosenAndOthers divides some instances. Without a chosen one, all come first but the stopped ones that have a waiver.
+func (s pausedScope) chosenAndOthers(v view.View, all []recovery.Instance) (first, later []recovery.Instance) {
 	for _, i := range all {
-		if s.chosen == nil || i.Host == s.chosen.Host {
+		comesFirst := !i.Fence.Stopped || !recovery.HasWaiver(v, i)
+		if s.chosen != nil {
+			comesFirst = i.Host == s.chosen.Host
+		}
+		if comesFirst {
 			first = append(first, i)
 		} else {
 			later = append(later, i)
@@ -207,12 +256,13 @@ func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
 	}
 }
 
-func (s pausedScope) waitForPositions() plan.Step {
+func (s pausedScope) waitForPositions(v view.View) plan.Step {
 	return plan.Step{
 		ID:       plan.StepCompareInstances,
 		Title:    "find the instance of " + s.Name() + " with the newest data",
 		Until:    s.unlessRefused(isDecided),
 		Patience: plan.Starting,
+		Longer:   s.Timing(v).TTL, // the key of a dead primary has to expire
 	}
 }
 
@@ -285,7 +335,7 @@ func (s pausedScope) unlessRefused(holds func(recovery.Paused, view.View) error)
 	return s.when(func(p recovery.Paused, v view.View) error {
 		switch obstacle := p.Obstacle(v); {
 		case obstacle == nil:
-			return holds(p, v)
+			return cmp.Or(s.checkHasStepsFor(v, p), holds(p, v))
 		case v.Before != nil && !s.hadObstacle(v):
 			return fmt.Errorf("checking the instances of %s again", p.Name())
 		}

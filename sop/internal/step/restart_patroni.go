@@ -23,14 +23,14 @@ func (s pausedScope) restartLockedOut(v view.View, instances []recovery.Instance
 	}
 	var arePaused []plan.Condition
 	for _, i := range instances {
-		if !s.NeedsRestart(v, i) || s.holds(i) || isLeftAlone(v, i) {
+		if !s.NeedsRestart(v, i) || s.withFence(i).Fence.Stopped || recovery.IsLeftAlone(v, i) {
 			continue
 		}
 		if restartDoesHarm(i) && !isStranded(v, i) {
 			continue
 		}
 		isDone := s.needsNoRestart(v, i)
-		needs := []plan.Safeguard{cannotBePromoted(i)}
+		needs := []plan.Safeguard{isProtected(s.Scope), rewindsNoRows(i)}
 		if isStranded(v, i) {
 			needs = append(needs, listsNewMember(i))
 		} else {

@@ -54,6 +54,8 @@ type Extras struct {
 	OnlyRepairs bool
 	// SurvivingLeaderKeys are those of a member without a quorum, by prefix. One that it lacks is empty.
 	SurvivingLeaderKeys map[string]string
+	// FailedAttempts are the steps of this run's earlier plans that have failed; see plan.HasFailed.
+	FailedAttempts map[Attempt]bool
 
 	// Focus is nil in a View of the whole site.
 	Focus *Focus
@@ -62,6 +64,9 @@ type Extras struct {
 
 	setAside map[string][]host.Aside // see SetAsideIn
 }
+
+// An Attempt is a step with the host or the Patroni scope that it acts on.
+type Attempt struct{ StepID, Host, Prefix string }
 
 // ExtrasOf returns the extras of v, to read or to change them.
 func ExtrasOf(v *View) *Extras { return &v.extras }

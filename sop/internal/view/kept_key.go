@@ -2,8 +2,8 @@ package view
 
 import "github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 
-// A KeptKey says which rows a repair protects while it keeps the leader key of a scope. It stays on the admin host
-// if that run ends too early, so that a later one can see whether a promotion has lost those rows.
+// A KeptKey is on the admin host if a repair by a release without fences has ended too early. It says which rows
+// that repair protected by renewing a leader key, so that a later run can see whether a promotion has lost them.
 type KeptKey struct {
 	Prefix string `json:"prefix"`
 	By     string `json:"by"` // the target

@@ -37,6 +37,8 @@ type Pause struct {
 	WasStopped bool `json:"was_stopped,omitempty"`
 	// Excused are the hosts that such a repair does not wait for, as long as their data cannot be read.
 	Excused []string `json:"excused,omitempty"`
+	// HadSyncStandby is set if a readable instance had every synchronous commit. Only then is the last primary excused.
+	HadSyncStandby bool `json:"had_sync_standby,omitempty"`
 	// Named has the address of each instance that the snapshot names, and of each known
 	// instance whose data was missing.
 	Named map[string]string `json:"named,omitempty"`
@@ -104,7 +106,6 @@ type ScopeKeys struct {
 	Prefix         string
 	Keys           dcs.Keys // by their names without the prefix
 	ConfigRevision int64
-	LeaderLease    int64
 }
 
 // LiveScopeOf returns one of the LiveScopes.

@@ -48,7 +48,7 @@ func TestOtherScopesAreUnreadInALane(t *testing.T) {
 		own, _ := recovery.LiveScope(whole, prefixOf(s.Clusters[0]))
 		other, _ := recovery.LiveScope(whole, prefixOf(s.Clusters[1]))
 		require.NoError(s.T, step.PauseScope(whole, own.Scope, plan.PausePatroni{}).Until(v))
-		require.ErrorIs(s.T, step.PauseScope(whole, other.Scope, plan.PausePatroni{}).Until(v), step.ErrScopesUnread)
+		require.ErrorIs(s.T, step.PauseScope(whole, other.Scope, plan.PausePatroni{}).Until(v), recovery.ErrKeysUnread)
 		steps := step.ResumeScopes(whole, whole.ClusterID(), view.Saved{}, own.Prefix)
 		require.ErrorContains(s.T, steps[len(steps)-1].Until(v), "cannot be read")
 	})

@@ -40,6 +40,8 @@ type PatroniInstance struct {
 	PostgresConnect string
 	// NoFailover is set if its tags forbid a promotion.
 	NoFailover bool
+	// HasFenceTag is set if a file has the lines of WithFenceTag. Without those, it allows a promotion.
+	HasFenceTag bool
 	// FailoverPriority is the text of that tag; "" if it has none.
 	FailoverPriority string
 	// RunsAs is the user who opens its files; "" if unknown. RunsAsGroup is its unit's Group=.

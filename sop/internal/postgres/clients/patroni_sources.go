@@ -3,6 +3,7 @@ package clients
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -43,6 +44,7 @@ func (c Client) patroniSettings(facts host.Facts) (s patroniSettings, invalid er
 var instanceOf = memo.ByKey(patroniSources.key, func(from patroniSources) (PatroniInstance, error) {
 	settings, invalid := from.merge()
 	i, invalidStore := settings.instance()
+	i.HasFenceTag = slices.ContainsFunc(from.files, func(f sourceFile) bool { return hasFenceComment(f.content) })
 	return i, cmp.Or(invalid, invalidStore)
 })
 

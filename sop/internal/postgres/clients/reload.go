@@ -63,12 +63,17 @@ func (c Client) MayReload(facts host.Facts) bool {
 
 // ReloadSignalsScript reports whether a reload may signal a main process that is not the client. SIGHUP would
 // end that process, and the client would keep running with its old settings.
-func (c Client) ReloadSignalsScript(facts host.Facts) (isBelow bool) {
+func (c Client) ReloadSignalsScript(facts host.Facts) bool {
 	lines := c.ReloadLines(facts)
 	maySignal := func(l ReloadLine) bool { return !reloadsByAPI.MatchString(l.command) }
 	if len(lines) > 0 && !slices.ContainsFunc(lines, maySignal) {
 		return false
 	}
+	return c.RunsBelowScript(facts)
+}
+
+// RunsBelowScript reports whether the client runs in its unit, and is not that unit's main process.
+func (c Client) RunsBelowScript(facts host.Facts) (isBelow bool) {
 	for _, p := range processes(facts, c.Kind) {
 		if p.PID == facts.Units[c.Unit].PID {
 			return false

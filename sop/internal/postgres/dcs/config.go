@@ -1,7 +1,6 @@
 package dcs
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -117,11 +116,6 @@ func (c Config) Timing() Timing {
 	}
 }
 
-// FailsOverAtOnce reports whether Patroni gives the leader key up instead of starting a primary that has crashed.
-func (c Config) FailsOverAtOnce() bool {
-	return cmp.Or(c.Text("primary_start_timeout"), c.Text("master_start_timeout")) == "0"
-}
-
 // MaxLagOnFailover returns how many bytes a replica may lack for Patroni to promote it.
 func (c Config) MaxLagOnFailover() pgdata.LSN {
 	limit, err := strconv.ParseUint(c.Text("maximum_lag_on_failover"), 10, 63)
@@ -141,3 +135,6 @@ func (c Config) IgnoredSlots() (entries []Config) {
 
 // IsPermanentSlot reports whether Patroni keeps a replication slot on every primary.
 func (c Config) IsPermanentSlot(slot string) bool { return ParseConfig(c["slots"])[slot] != nil }
+
+// HasPermanentSlots reports whether there is any such slot.
+func (c Config) HasPermanentSlots() bool { return len(ParseConfig(c["slots"])) > 0 }

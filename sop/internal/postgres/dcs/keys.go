@@ -117,6 +117,8 @@ func (k Keys) Status() (Status, error) { return decode[Status](k, "status") }
 type Sync struct {
 	Leader   string `json:"leader"`
 	Standbys string `json:"sync_standby"` // names, with commas between them
+	// Quorum is how many of those standbys may lack a commit. It is zero unless the mode is "quorum".
+	Quorum int `json:"quorum"`
 }
 
 // StandbyNames returns the synchronous standbys.

@@ -82,6 +82,8 @@ type Dir struct {
 	HasData bool
 	// IsUnusedCopy is set for a base backup, whole or in part, that has not been started.
 	IsUnusedCopy bool
+	// HasBackupLabel is also set if that backup is set up as a standby.
+	HasBackupLabel bool
 	Control
 	// StartsAsStandby is set if a start keeps the instance in recovery.
 	StartsAsStandby bool
@@ -148,7 +150,8 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 		d.Upstream = upstreamIn(file(recoveryConf), file(autoSettings), facts.Files[l.SettingsFile()])
 	}
 
-	d.IsUnusedCopy = file(backupLabel).Exists && !d.StartsAsStandby
+	d.HasBackupLabel = file(backupLabel).Exists
+	d.IsUnusedCopy = d.HasBackupLabel && !d.StartsAsStandby
 	recovers := file(recoverySignal).Exists || file(recoveryConf).Exists
 	switch {
 	case recovers && !d.StartsAsStandby:

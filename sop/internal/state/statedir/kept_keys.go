@@ -10,7 +10,7 @@ import (
 
 func (d Dir) keptKeysPath() string { return d.File("kept-keys") + ".json" }
 
-// ReadKeptKeys returns the leader keys that a run keeps, or has abandoned.
+// ReadKeptKeys returns the leader keys that a run of a release without fences has abandoned.
 func (d Dir) ReadKeptKeys() []view.KeptKey {
 	if kept := readRecord[[]view.KeptKey](d.keptKeysPath()); kept != nil {
 		return *kept

@@ -72,7 +72,7 @@ func TestRecordsOfStoppedPatroniOpen(t *testing.T) {
 	const record = "/etc/systemd/system/patroni.etcdrill-stopped"
 	var h view.HostView
 	h.Facts.Files = map[string]host.File{record: {Content: stored(record)}}
-	require.Equal(t, view.Hold{By: "startMember", Units: []string{unit, "pgbouncer.service"}}, view.HoldOf(h, unit))
+	require.Equal(t, view.Fence{By: "startMember", Stopped: true, Units: []string{unit, "pgbouncer.service"}}, view.FenceOf(h, unit))
 
 	const dropIn = "/etc/systemd/system/patroni.service.d/etcdrill-stopped.conf"
 	require.Equal(t, dropIn, view.StartBlockPath(unit))

@@ -144,10 +144,10 @@ func TestNobodyIsAdvisedToRemoveTheBlockOfAPatroni(t *testing.T) {
 		r, _ := c.checkedReport()
 		require.Contains(t, r.Text(), "Correct that unit")
 
-		hold := view.Hold{By: "pausePatroni", Units: []string{config.PatroniUnit}}
-		replica.Lay(view.HoldRecordPath(config.PatroniUnit), "root", "root", 0o644, string(hold.Record()))
+		hold := view.Fence{By: "pausePatroni", Stopped: true, Units: []string{config.PatroniUnit}}
+		replica.Lay(view.FenceRecordPath(config.PatroniUnit), "root", "root", 0o644, string(hold.Record()))
 		r, _ = c.checkedReport()
-		require.Contains(t, r.Text(), "postgres-left-paused")
+		require.Contains(t, r.Text(), "postgres-fenced")
 		require.NotContains(t, r.Text(), "Correct that unit")
 	})
 }

@@ -44,6 +44,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		}
 	}
 	pauseDuringOutage(v, all)
+	offerFailover(v, all)
 	return all
 }
 

@@ -78,9 +78,11 @@ func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (vi
 	}
 	v = observe.AddPausedScopes(ctx, s, v)
 	needsChoice := hasPausedPatroniWithoutLeader(v) || hasLeaderlessCluster(v)
+	mayHaveDeadPrimary := needsChoice && clientsOf(v).hasUnreachableHost()
+	isLeftBehind := len(recovery.PausedScopes(v)) > 0 || len(recovery.FencedInstances(v)) > 0
 	if v.Linear && needsChoice {
 		v = observe.AddLiveScopes(ctx, s, v, nil)
-	} else if len(recovery.PausedScopes(v)) == 0 {
+	} else if !mayHaveDeadPrimary && !isLeftBehind {
 		return v, nil
 	}
 	withData := s.During(&observe.RunState{ReadsPostgresData: true})

@@ -74,7 +74,8 @@ func (s siteClients) mayBePromotedUnchecked(c siteClient) bool {
 	return !scope.IsPaused()
 }
 
-func (c siteClient) isHeld() bool { return view.HeldBy(c.host, c.Unit) != "" }
+// isHeld reports whether a fence keeps a Patroni from starting.
+func (c siteClient) isHeld() bool { return view.FenceOf(c.host, c.Unit).Stopped }
 
 func startCluster() advice.Command { return advice.Run(advice.TargetStartCluster) }
 

@@ -35,8 +35,14 @@ func clientProbeRules() []Rule {
 			meaning: "Patroni runs, but has not finished starting.",
 			Cause:   advice.UnknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
 		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
-			Cause: advice.KnownCause("etcdrill has paused or stopped Patroni, and has not resumed it yet. " +
+			Cause: advice.KnownCause("etcdrill has paused Patroni, and has not resumed it yet. " +
 				"That needs proof of which instance has all committed rows.")},
+		{ID: "postgres-fenced", Severity: advice.SeverityError, explains: explains, detect: fencesLeft,
+			Cause: advice.KnownCause("A repair or pausePatroni has fenced an instance, and has not lifted that fence yet. " +
+				"Patroni cannot fail over to that instance.")},
+		{ID: PostgresExcluded, Severity: advice.SeverityError, explains: explains, detect: excludedInstances,
+			Cause: advice.KnownCause("A waiver has given up the rows of an instance. " +
+				"Patroni might take it for a healthy replica, and a failover to it would lose rows.")},
 		{ID: "postgres-paused", Severity: advice.SeverityInfo, detect: replicasHeldByPause,
 			isUnfinishedChange: true,
 			meaning:            "You have paused Patroni, and so it does not start a replica that is stopped.",

@@ -50,7 +50,7 @@ func troubledClients(v view.View, hosts ...view.HostView) (all []troubledClient)
 				return p.Host == h.Name && p.File == c.Path && (p.Outcome == probe.Rejected || p.Outcome == probe.Unreachable)
 			})
 			isIdle := t.isDisabled && !t.Runs() && !t.HasExited()
-			isBlockedForRepair := view.HeldBy(h, c.Unit) != "" && !t.Runs()
+			isBlockedForRepair := view.FenceOf(h, c.Unit).Stopped && !t.Runs()
 			seemsToFail := mayUseCluster && !isIdle && !isBlockedForRepair && (t.trouble != "" || hasFailedProbe)
 			t.isInconsistent = slices.ContainsFunc(inconsistent, func(r census.Instance) bool {
 				return r.Host == h.Name && r.Config.Client == c

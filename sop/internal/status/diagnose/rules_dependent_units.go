@@ -118,7 +118,7 @@ func stoppedClients(v view.View) (all []advice.Finding) {
 			unit := h.Facts.Units[c.Unit]
 			isManaged := c == view.ManagedClient(h, c.Kind)
 			isStopped := unit.Enabled == "enabled" && unit.Active == "inactive"
-			if !v.Linear || !isManaged || !isStopped || view.HeldBy(h, c.Unit) != "" {
+			if !v.Linear || !isManaged || !isStopped || view.FenceOf(h, c.Unit).Stopped {
 				continue
 			}
 			cluster := health.PostgresState(v, pg.Cluster)

@@ -132,23 +132,8 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 	return all
 }
 
-// scopesLeftPaused finds the scopes that a recovery has not resumed, and the Patronis that a repair has left stopped.
+// scopesLeftPaused finds the scopes that a recovery has not resumed.
 func scopesLeftPaused(v view.View) (all []advice.Finding) {
-	for _, held := range step.HeldPatronis(v) {
-		if isLeftPaused(v, held.Cluster) {
-			continue
-		}
-		release := advice.Do(held.Remedy...)
-		if awaited := held.AwaitedHost; awaited != "" {
-			release = release.OnlyIf(awaited + " is down for good; otherwise bring it back first").
-				Losing("any rows that only " + awaited + " has")
-		}
-		all = append(all, advice.Finding{
-			PostgresClusters: []string{held.Cluster},
-			Message:          held.Text,
-			Advice:           advice.Steps{release},
-		})
-	}
 	for _, p := range recovery.PausedScopes(v) {
 		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused"}
 		f.Evidence = advice.SeenOn("", p.Describe()...)

@@ -134,7 +134,7 @@ func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) 
 		f.Add("After the copy, resume Patroni if it is paused. If the instance then does not stream, reinitialize it.")
 	}
 	command := recovery.SaveData(i)
-	if i.Config.Unit != "" && i.HeldBy == "" && !i.Status.Paused {
+	if i.Config.Unit != "" && !i.Fence.Stopped && !i.Status.Paused {
 		verb := host.Start
 		if i.PatroniRuns {
 			verb = host.Restart

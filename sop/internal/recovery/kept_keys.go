@@ -3,61 +3,12 @@ package recovery
 import (
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// A run abandons a leader key if it is killed, or if it ends while etcd cannot store a pause. The key then expires.
-
-// DescribeRowsAtRisk says what a promotion would lose.
-func (w *KeyWatch) DescribeRowsAtRisk() string {
-	var lacks []string
-	for _, i := range w.Instances {
-		switch {
-		case i.isSilent() && i.Host != w.GivesUp:
-			lacks = append(lacks, i.String()+", which cannot be read")
-		case !slices.ContainsFunc(w.lagging(), i.is):
-		case i.WAL.End < w.Primary.WAL.End:
-			lacks = append(lacks, fmt.Sprintf("%s, which lacks %s of WAL", i, walBetween(i.WAL.End, w.Primary.WAL.End)))
-		default:
-			lacks = append(lacks, i.String())
-		}
-	}
-	return fmt.Sprintf("Without a pause, %s loses the rows that only %s has if Patroni promotes %s.",
-		w.Name(), w.Primary, strings.Join(lacks, ", or "))
-}
-
-func walBetween(from, to pgdata.LSN) string { return textfmt.Bytes(int64(to - from)) }
-
-// DescribeTimeLeft says when that can happen. expiresAt is zero if etcd has not served since the outage.
-func (w *KeyWatch) DescribeTimeLeft(expiresAt, now time.Time) string {
-	left := int(expiresAt.Sub(now).Seconds())
-	switch {
-	case expiresAt.IsZero():
-		return fmt.Sprintf("The leader key prevents that for only %d seconds once etcd has a quorum, "+
-			"so run the same command again at once.", int(w.ttl.Seconds()))
-	case left > 0:
-		return fmt.Sprintf("The leader key prevents that for only %d more seconds, so run the same command again at once.", left)
-	}
-	return "The leader key is gone, so that can happen at any moment."
-}
-
-// Record returns what a later run needs for FateOf.
-func (w *KeyWatch) Record(target string) view.KeptKey {
-	i := w.Primary
-	kept := view.KeptKey{
-		Prefix: w.Prefix, By: target,
-		Host: i.Host, Name: i.Name, DataDir: i.Config.DataDir, WAL: i.WAL,
-	}
-	for _, other := range w.lagging() {
-		kept.Lagging = append(kept.Lagging, other.Name)
-	}
-	return kept
-}
+// A release without fences protected rows by renewing the leader key. If its run ended too early, the key expired.
 
 // A Fate is what has become of the rows that an abandoned key protected.
 type Fate struct {
@@ -84,7 +35,7 @@ func (s Scope) fateOf(kept view.KeptKey, waived []string) Fate {
 	case holder == "":
 		return Fate{IsOpen: true}
 	case holder == kept.Name:
-		return Fate{IsOpen: !s.HasLeaderKey()}
+		return Fate{IsOpen: s.checkHasPrimary() != nil}
 	}
 	lacks := "rows"
 	switch at, hasForked := s.forkFrom(kept.WAL.Timeline); {

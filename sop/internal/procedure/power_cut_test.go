@@ -2,10 +2,8 @@ package procedure_test
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -60,19 +58,7 @@ func (s site) startMembersByHand() {
 	s.awaitQuorum()
 }
 
-// slowPrimary lets the primary's Patroni reach etcd only after its key would have expired.
-func (s site) slowPrimary() {
-	s.primary().Patroni.Config = `{"ttl":30,"retry_timeout":30}`
-	s.primary().Patroni.ConfigSaved = time.Now()
-	s.primary().Patroni.CutOff = true
-	time.AfterFunc(50*time.Second, func() {
-		s.World.Mu.Lock()
-		defer s.World.Mu.Unlock()
-		s.primary().Patroni.CutOff = false
-	})
-}
-
-func TestTheLeaderKeyIsKept(t *testing.T) {
+func TestARepairAfterAPowerCut(t *testing.T) {
 	testenv.Slow(t)
 	for _, repair := range []plan.Procedure{startAll, startCluster, procedure.RepairMember{Hosts: startAll.Hosts}} {
 		afterPowerCut(t, repair.String(), func(s site) {
@@ -81,11 +67,7 @@ func TestTheLeaderKeyIsKept(t *testing.T) {
 			require.Zero(s.T, s.replica().Patroni.Restarts)
 		})
 	}
-	afterPowerCut(t, "for longer than its TTL", func(s site) {
-		s.slowPrimary()
-		s.mustRepair(startAll, 0)
-	})
-	afterPowerCut(t, "by hand, it expires", func(s site) {
+	afterPowerCut(t, "by hand, the leader key expires", func(s site) {
 		s.primary().Patroni.CutOff = true
 		s.startMembersByHand()
 		s.Settle()
@@ -94,30 +76,10 @@ func TestTheLeaderKeyIsKept(t *testing.T) {
 		s.World.Tick()
 		require.Equal(s.T, s.replica().Name, s.leader())
 	})
-	afterPowerCut(t, "by a second run", func(s site) {
+	afterPowerCut(t, "the members have started at a boot", func(s site) {
 		s.primary().Patroni.On = false
 		s.startMembersByHand()
-		s.mustRepair(startAll, 0)
-	})
-	afterPowerCut(t, "after a failed step", func(s site) {
-		s.slowPrimary()
-		s.World.Hazards = func(where, what string) fake.Fault {
-			if where == fake.Hosts[2] && strings.Contains(what, "start") {
-				return fake.Fault{Err: errors.New("no such unit")}
-			}
-			return fake.Fault{}
-		}
-		_, err := s.Operator().Do(startAll)
-		require.ErrorContains(s.T, err, "no such unit")
-		s.requireAllRows()
-	})
-	afterPowerCut(t, "with the position that Patroni measures the lag against", func(s site) {
-		for _, c := range s.World.Clusters {
-			c.Keys["/pg/pg-test/config"] = keyValue("/pg/pg-test/config", `{"maximum_lag_on_failover":10}`)
-		}
-		s.slowPrimary()
-		s.MustAs(s.Operator(), startAll)
-		require.JSONEq(s.T, `{"optime":5000}`, s.key("/pg/pg-test/status"))
+		s.mustRepair(startAll, 1)
 	})
 	afterPowerCut(t, "the choice is no warning", func(s site) {
 		pl, v, err := s.Operator().Runner.ExplainFully(s.T.Context(), startAll)
@@ -154,25 +116,9 @@ func TestPatroniDecidesAmongEqualInstances(t *testing.T) {
 		s.primary().Patroni.On = false
 		require.Contains(s.T, s.mustRepair(startAll, 0), "choice: left to Patroni")
 	})
-	afterPowerCut(t, "its host is lost", func(s site) {
-		s.primary().PowerOff()
-		require.Contains(s.T, oneLine(s.Ending(startAll)), "The primary of pg-test is pg-test-1")
-	})
-	afterPowerCut(t, "a silent host is asked once before the repair", func(s site) {
-		s.primary().PowerOff()
-		op := s.Operator()
-		var asked []time.Time
-		op.Runner.Point = func(at engine.Point) {
-			if at.ActKind == plan.ActStartEtcd {
-				asked = append(asked, view.HostOrZero(op.Site.LastObservation(), s.primary().Name).Taken)
-			}
-		}
-		result := s.MustAs(op, startAll)
-		require.Less(s.T, asked[0].Sub(op.Records[0].Time), time.Duration(0), "not again under the lock")
-		require.True(s.T, view.HostOrZero(result.View, s.primary().Name).Taken.After(asked[0]), "but with the quorum")
-	})
 	afterPowerCut(t, "it promotes nobody", func(s site) {
-		s.primary().PowerOff()
+		s.replica().Patroni.Lacks = 0
+		s.primary().Patroni.Broken = true
 		s.replica().Patroni.Broken = true
 		_, err := s.Operator().Do(startAll)
 		require.ErrorContains(s.T, err, "no Patroni of pg-test has taken the leader key")
@@ -205,23 +151,9 @@ func TestAPauseTakesThePlaceOfTheLeaderKey(t *testing.T) {
 			require.Contains(s.T, s.mustRepair(startAll, 1), reason)
 		})
 	}
-	row("the key is gone", "its leader key is gone", func(s site, _ *fake.Cluster) { s.dropLeaderKeys() })
-	row("a failover is pending", "a failover is pending", func(_ site, c *fake.Cluster) {
-		c.Keys["/pg/pg-test/failover"] = keyValue("/pg/pg-test/failover", `{"member":"pg-test-1"}`)
-	})
-	row("the primary's Patroni does not reach etcd", "has not reached etcd", func(s site, _ *fake.Cluster) {
+	row("the key is gone", "no instance of pg-test holds the leader key", func(s site, _ *fake.Cluster) { s.dropLeaderKeys() })
+	row("the primary's Patroni does not reach etcd", "no instance of pg-test holds the leader key", func(s site, _ *fake.Cluster) {
 		s.primary().Patroni.ForgetMembers()
-	})
-}
-
-func TestAReplicaThatHasWonIsReported(t *testing.T) {
-	afterPowerCut(t, "it had the key", func(s site) {
-		for _, c := range s.World.Clusters {
-			c.Keys["/pg/pg-test/leader"] = keyValue("/pg/pg-test/leader", "pg-test-1")
-		}
-		require.Regexp(s.T, "pg-test-1 on .* has taken the leader key.*copy /pg/data on "+s.primary().Name+".*NOT safe",
-			oneLine(s.Ending(startAll)))
-		require.True(s.T, s.primary().Patroni.Down)
 	})
 }
 
@@ -241,17 +173,15 @@ func TestRepairsSurviveAnInterrupt(t *testing.T) {
 					interrupt()
 				}
 			}
-			result, _ := op.DoCtx(ctx, repair) // lanes race, so it may have ended before
+			_, _ = op.DoCtx(ctx, repair) // lanes race, so it may have ended before
 			interrupt()
-			if len(engine.RowsAtRiskOf(result)) == 0 { // otherwise it has asked for a second run at once
-				cut.LetPatroniLoop(2 * time.Minute)
-			}
+			cut.LetPatroniLoop(2 * time.Minute)
 			cut.MustAs(cut.admin(), repair)
 			cut.requireAllRows(op.Transcript())
 		}
 	}
 	forEachRepair(t, sweep)
-	afterPowerCut(t, "the leader key is kept", func(s site) {
+	afterPowerCut(t, "without a pause", func(s site) {
 		s.primary().Patroni.On = false
 		sweep(s, startAll)
 	})

@@ -1,0 +1,156 @@
+package recovery
+
+//lint:file-ignore ST1005 errors may begin with the name Patroni
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// This file says what the fence of one instance is doing; see view.Fence. fencing.go decides who gets one.
+
+// fenceOf also counts a tag without a record, as in a file that was copied from a fenced host.
+func fenceOf(h view.HostView, config clients.PatroniInstance) view.Fence {
+	fence := view.FenceOf(h, config.Unit)
+	if config.HasFenceTag && config.Unit != "" {
+		fence.By = cmp.Or(fence.By, view.UnknownTarget)
+		fence.Tagged = true
+	}
+	return fence
+}
+
+// FencedInstances returns the instances of the site that have a fence, or were about to get one.
+func FencedInstances(v view.View) (all []Instance) {
+	for _, h := range v.Hosts {
+		for _, config := range view.PatroniInstances(h) {
+			if fenceOf(h, config).Exists() {
+				all = append(all, ReadInstance(v, h, config))
+			}
+		}
+	}
+	return all
+}
+
+// Fenced returns those of one scope.
+func (s Scope) Fenced() []Instance {
+	return filter(s.Instances, func(i Instance) bool { return i.Fence.Exists() })
+}
+
+// Liftable leaves out the instances that stay excluded.
+func (s Scope) Liftable() []Instance {
+	return slices.DeleteFunc(s.Fenced(), Instance.IsExcluded)
+}
+
+// IsExcluded reports whether a waiver has given up the rows of an instance, and it has no new copy of the data yet.
+// An empty data directory counts as one, because Patroni fills it from the primary.
+func (i Instance) IsExcluded() bool {
+	hasNewCopy := i.Unread == nil && (!i.hasData() || i.Data.HasBackupLabel)
+	return i.Fence.Excluded && !hasNewCopy
+}
+
+// DescribeFence says who has fenced some instances, and how. They have the same kind of fence.
+func DescribeFence(alike ...Instance) string {
+	switch names, fence := joinInstances(alike), alike[0].Fence; {
+	case alike[0].IsExcluded():
+		return names + " is excluded, because it may have other rows than the primary. " +
+			"It stays fenced, with its Patroni stopped, until it has a new copy of the data"
+	case fence.Excluded:
+		return "a fence still keeps Patroni from making a new copy of the data for " + names
+	case fence.Stopped:
+		return fence.By + " has fenced " + names + ": Patroni is stopped there, and cannot start"
+	default:
+		return fence.By + " has fenced " + names + " with the tag nofailover, which prevents a failover"
+	}
+}
+
+func joinInstances(all []Instance) string {
+	var names []string
+	for _, i := range all {
+		names = append(names, i.String())
+	}
+	return strings.Join(names, " and ")
+}
+
+// SetDataAside is the advice that reinitializes an excluded instance. It moves the contents of the data directory,
+// which may be a link or a mount point, and fails rather than write over an earlier copy.
+func SetDataAside(i Instance) advice.Command {
+	dir := path.Clean(i.Config.DataDir)
+	aside := fmt.Sprintf("%s.excluded-%X", dir, uint64(i.Data.Checkpoint))
+	line := shell.Sprintf("mkdir -m 700 %[2]s && find -H %[1]s -mindepth 1 -maxdepth 1 -exec mv -t %[2]s {} +", dir, aside)
+	if i.isUp() {
+		line = i.stopCommand() + " && " + line
+	}
+	if !i.PatroniIsOff() {
+		line = unlessRewinding + shell.Join("systemctl", "stop", i.Config.Unit) + " && " + line
+	}
+	return advice.RunOnHost(i.Host, line).Interrupting(i.Config.Path)
+}
+
+// CheckTagInForce returns an error until the Patroni of an instance cannot act without the tag nofailover.
+func (i Instance) CheckTagInForce(v view.View) error {
+	switch {
+	case !i.Config.NoFailover:
+		return fmt.Errorf("%s on %s does not have the tag nofailover", i.Config.Path, i.Host)
+	case i.PatroniIsOff(), i.Answers() && i.Status.Tags.ForbidPromotion():
+		return nil
+	case i.isNotListening && i.willLoadItsFiles(v): // it waits for etcd, and reads them before its first cycle
+		return nil
+	}
+	return fmt.Errorf("Patroni of %s has not loaded the tag nofailover", i)
+}
+
+// ShowsItsTags is false if CheckTagInForce would never pass, because Patroni runs and its REST API cannot be used.
+func (i Instance) ShowsItsTags() bool { return i.PatroniIsOff() || i.Answers() || i.isNotListening }
+
+// CheckTagIsSignaled takes the place of CheckTagInForce for such a Patroni, if its stop could demote a primary.
+func (i Instance) CheckTagIsSignaled(v view.View) error {
+	if i.Config.NoFailover && i.willLoadItsFiles(v) {
+		return nil
+	}
+	return i.CheckTagInForce(v)
+}
+
+// willLoadItsFiles reports whether the present process was signaled, or has started after the last edit.
+func (i Instance) willLoadItsFiles(v view.View) bool {
+	facts := view.HostOrZero(v, i.Host).Facts
+	unit := facts.Units[i.Config.Unit]
+	if unit.PID == 0 || unit.PID == i.Fence.SignaledPID {
+		return true
+	}
+	return !slices.ContainsFunc(i.Config.Files(facts), func(name string) bool {
+		const precision = time.Second
+		changed := facts.Files[name].Changed
+		return changed.IsZero() || !unit.Since.After(changed.Add(precision))
+	})
+}
+
+// CheckTagIsGone returns an error until the Patroni of an instance has no nofailover but that of the user.
+func (i Instance) CheckTagIsGone() error {
+	switch {
+	case i.Fence.Tagged:
+		return fmt.Errorf("%s is fenced with the tag nofailover", i)
+	case i.Status.Tags.ForbidPromotion() && !i.Config.NoFailover:
+		return fmt.Errorf("Patroni of %s still reports the tag nofailover; see its log for why the reload has failed", i)
+	}
+	return nil
+}
+
+// CheckSurvivesSignal returns an error while a Patroni is so new that SIGHUP would end it.
+func (i Instance) CheckSurvivesSignal(v view.View) error {
+	const timeToLoadPython = 4 * time.Second
+	facts := view.HostOrZero(v, i.Host).Facts
+	unit := facts.Units[i.Config.Unit]
+	if !i.Answers() && unit.PID != 0 && facts.Clock.Sub(unit.Since).Abs() < timeToLoadPython {
+		return fmt.Errorf("Patroni of %s has only just started", i)
+	}
+	return nil
+}
