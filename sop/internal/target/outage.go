@@ -22,8 +22,8 @@ func outageTargets() []Declaration {
 		},
 	}, {
 		Name: "pausePatroni", Summary: "keeps a PostgreSQL cluster from promoting a replica during a repair by hand",
-		About: "It works even if no Patroni reaches etcd. If etcd accepts no writes, it stops the Patronis that may " +
-			"lack rows instead. `startCluster` undoes both.",
+		About: "It works even if no Patroni reaches etcd. If etcd accepts no writes, it fences the instances that may " +
+			"lack rows instead, and fails if the host of one does not answer. `startCluster` undoes both.",
 		Args:     []Arg{{"SCOPE", "Patroni's name of the PostgreSQL cluster"}},
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill pausePatroni pg-test"},
@@ -34,7 +34,7 @@ func outageTargets() []Declaration {
 	}, {
 		Name: "startCluster", Summary: "starts the members and each primary, and resumes Patroni",
 		About: "It ends the outage that `stopCluster` began. Run it even if etcd has started at boot. " +
-			"It also ends `pausePatroni`, and finishes a repair that has left Patroni stopped or paused.",
+			"It also ends `pausePatroni`, and finishes a repair that has left a fence or a pause.",
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill startCluster -plan -sudo", "etcdrill startCluster"},
 		See:      "tasks/planned-outage.md",

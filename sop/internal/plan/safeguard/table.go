@@ -795,10 +795,11 @@ var topics = []struct {
 	}, {
 		Name: "patroni-paused",
 		Checks: "refuses `stopCluster` unless every Patroni has reported the pause, or is known to be stopped. " +
-			"It refuses `pausePatroni`, or a repair of etcd, if a Patroni that could promote the wrong instance can be " +
-			"neither paused nor stopped. With a waiver for its host, a repair neither stops nor starts that Patroni",
-		Risk: "a Patroni that is not paused restarts its primary as a replica when etcd stops. If etcdrill could not " +
-			"pause its cluster at all, Patroni may later promote a replica that lacks rows",
+			"It refuses `pausePatroni`, or a repair of etcd, if a running Patroni could promote the wrong instance and cannot " +
+			"be fenced. Without a quorum, `pausePatroni` also fails if the host of a replica does not answer. " +
+			"With a waiver for its host, a repair neither fences nor starts that Patroni",
+		Risk: "a Patroni that is neither paused nor fenced may promote a replica that lacks rows. " +
+			"It also restarts its primary as a replica when etcd stops",
 	}, {
 		Name: "patroni-busy",
 		Checks: "refuses to stop or restart a Patroni, also together with etcd, while it rewinds its instance, takes a " +
@@ -808,7 +809,8 @@ var topics = []struct {
 		Name: "postgres-leader",
 		Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, and after a repair, it " +
 			"keeps a PostgreSQL cluster paused until the WAL of one instance is known to contain that of all others. A waiver for a " +
-			"host gives up its instance, whether it is silent, empty, diverged or unable to start.",
+			"host gives up its instance, whether it is silent, empty, diverged or unable to start. " +
+			"It also refuses to start a Patroni that would rewind the only copy of a row.",
 		Risk: "you give up the waived host, and lose the committed rows that only its instance has",
 	}, {
 		Name: "patroni-api",
