@@ -37,7 +37,7 @@ func TestNoRegistryHostIsNamed(t *testing.T) {
 
 func TestTopLevel(t *testing.T) {
 	known := []string{
-		".ci", ".gitattributes", ".github", ".gitignore", "LICENSE", "README.md", "README.zh.md",
+		".ci", ".gitattributes", ".github", ".gitignore", "CHANGELOG.md", "LICENSE", "README.md", "README.zh.md",
 		"cmd", "docs", "go.mod", "go.sum", "internal", "lab", "magefile.go", "scenarios", "sop",
 	}
 	for _, name := range Files(t) {

@@ -100,8 +100,7 @@ var manualSettings = map[string]pageSetting{
 			"startMember":     {},
 			"startMember 198": {status: 1}, // the second one, which leaves the cluster paused
 			"by-hand.log":     {before: awaitDemotion},
-			"systemctl start": {after: awaitReplicaKey},
-			"reinit":          {after: awaitAnswer("11", "select count(*) from orders", "1503") + awaitHealth},
+			"startCluster":    {after: awaitAnswer("11", "select count(*) from orders", "1503") + awaitHealth},
 		},
 	},
 	"docs/tasks/authentication.md": {
@@ -261,8 +260,6 @@ func awaitAnswer(host, query, answer string) string {
 }
 
 var (
-	awaitDemotion   = awaitAnswer("10", "select pg_is_in_recovery()", "t")
-	awaitReplicaKey = await(`etcdrill lab:exec 'sudo -u postgres patronictl -c /etc/patroni/patroni.yml list' ` +
-		`-host=$NETWORK.11 | grep -q shop-2`)
-	awaitHealth = await("etcdrill status -check -sudo >/dev/null")
+	awaitDemotion = awaitAnswer("10", "select pg_is_in_recovery()", "t")
+	awaitHealth   = await("etcdrill status -check -sudo >/dev/null")
 )

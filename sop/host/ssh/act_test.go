@@ -278,6 +278,8 @@ func TestSystemctl(t *testing.T) {
 	m := r.machine()
 	do(t, m, host.Systemctl{Verb: host.Start, Unit: etcdUnit, NoBlock: true}, host.Systemctl{Verb: host.Mask, Unit: etcdUnit}, host.Systemctl{Verb: host.DaemonReload}, host.Systemctl{Verb: host.ResetFailed, Unit: etcdUnit})
 	require.Equal(t, "--no-ask-password start --no-block -- etcd.service\n--no-ask-password mask -- etcd.service\n--no-ask-password daemon-reload\n--no-ask-password reset-failed -- etcd.service", r.shell("cat /run/units/.calls"))
+	do(t, m, host.Systemctl{Verb: host.Hangup, Unit: etcdUnit})
+	require.Equal(t, "--no-ask-password kill --kill-who=main --signal=HUP -- etcd.service", r.shell("tail -n 1 /run/units/.calls"))
 	r.shell("touch /run/units/.fail")
 	f := failure(t, m.Do(t.Context(), host.Systemctl{Verb: host.Start, Unit: etcdUnit}))
 	require.Equal(t, "start etcd.service", strings.TrimPrefix(f.Act, "systemctl "))

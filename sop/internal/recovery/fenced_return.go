@@ -65,6 +65,8 @@ func (w *PrimaryWatch) Check(v view.View) error {
 func (w *PrimaryWatch) checkNeedsNoPause(v view.View, live Scope) error {
 	holder := live.keys.Leader()
 	switch {
+	case live.hasServingLeader() && w.fences(holder):
+		return fmt.Errorf("%s leads in spite of its fence", holder)
 	case live.hasServingLeader(), live.whyPauseIsUnusable() != "", live.WhyPrimaryMayServe() != "":
 		return nil
 	case holder == "":
@@ -134,4 +136,15 @@ func CheckIsProtected(v view.View, prefix string) error {
 		return nil
 	}
 	return live.checkHasPrimary()
+}
+
+// CheckNotOvertaken returns an error if an instance has rows that the primary lacks, and no waiver has given them up.
+func (s Scope) CheckNotOvertaken(v view.View) error {
+	for _, i := range s.Instances {
+		d, _ := DivergenceOf(v, i)
+		if (d == Diverged || d == SecondPrimary) && !i.IsExcluded() && !HasWaiver(v, i) {
+			return errors.New(RewindWarning(v, i))
+		}
+	}
+	return nil
 }

@@ -99,7 +99,19 @@ func (s pausedScope) withoutPause(v view.View, r recovery.Return) []plan.Step {
 		exclusions,
 		s.lift(v, others, isProtected(s.Scope)),
 	)
+	if err := r.CheckNotOvertaken(v); err != nil && r.HasFences() {
+		steps = append(steps, reportOvertaken(r, err))
+	}
 	return s.inLane(v, steps...)
+}
+
+// reportOvertaken fails the run that finds a primary in spite of its fence, as after a promotion by hand.
+func reportOvertaken(r recovery.Return, err error) plan.Step {
+	return plan.Step{
+		ID:    plan.StepWaitPrimary,
+		Title: "check that the primary of " + r.Name() + " has all rows",
+		Until: func(view.View) error { return plan.FinalError{Err: err} },
+	}
 }
 
 func startsAfterRepair(v view.View, r recovery.Return) bool {

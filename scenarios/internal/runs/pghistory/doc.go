@@ -9,7 +9,8 @@
 //
 // Every third seed draws an outage that loses no data of etcd instead: a lost quorum, a power cut, NOSPACE
 // or a lockout. A replica lags, and Patronis are stopped, killed, restarted or cut off from etcd. The operator only
-// follows status. Each history logs the time from the first command to the first write.
+// follows status. The first repair may be killed around the start of etcd, and nothing is done until the leader key
+// has expired. Each history logs the time from the first command to the first write.
 //
 // A failure prints the history in a form for -history.replay, in which keys may be left out:
 //

@@ -28,6 +28,7 @@ type history struct {
 	killed    killPoint
 	outage    outage
 	mishap    mishap
+	abandoned repairPoint
 }
 
 type (
@@ -151,7 +152,7 @@ func (h history) instances() int {
 
 func draw(seed uint64) history {
 	random := rand.New(rand.NewPCG(seed, 0))
-	h := history{outage: noOutage, mishap: noMishap}
+	h := history{outage: noOutage, mishap: noMishap, abandoned: notAbandoned}
 	drawValues(random, h.disasterDimensions())
 	for _, n := range random.Perm(h.instances()) {
 		h.order = append(h.order, n+1)

@@ -44,11 +44,8 @@ type outcome struct {
 func (o *operator) etcdrill(ctx context.Context, args ...string) (outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	o.site.log.Print("$ etcdrill ", strings.Join(args, " "))
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, o.binary, args...)
-	cmd.Dir = o.dir
-	cmd.Env = append(os.Environ(), "INVENTORY="+o.site.lab.Info().Inventory)
+	cmd := o.command(ctx, args...)
 	cmd.Stdout = io.MultiWriter(&stdout, o.site.log.Writer())
 	cmd.Stderr = io.MultiWriter(&stderr, o.site.log.Writer())
 	err := o.runUntilKillPoint(ctx, cmd)
@@ -65,6 +62,15 @@ func (o *operator) etcdrill(ctx context.Context, args ...string) (outcome, error
 		return o.etcdrill(ctx, args...)
 	}
 	return outcome{status, stdout.String(), stderr.String()}, nil
+}
+
+// command returns a run of the binary, and writes its line to the transcript.
+func (o *operator) command(ctx context.Context, args ...string) *exec.Cmd {
+	o.site.log.Print("$ etcdrill ", strings.Join(args, " "))
+	cmd := exec.CommandContext(ctx, o.binary, args...)
+	cmd.Dir = o.dir
+	cmd.Env = append(os.Environ(), "INVENTORY="+o.site.lab.Info().Inventory)
+	return cmd
 }
 
 // runUntilKillPoint runs a command, and kills it if it gets to the operator's kill point.

@@ -55,6 +55,7 @@ func (h *history) outageDimensions() []dimension {
 	return []dimension{
 		oneOf("outage", &h.outage, noOutage, lostQuorum, noSpace, lockout, blackout),
 		oneOf("patroni", &h.mishap, noMishap, leaderStopped, leaderKilled, allRestarted, leaderCutOff),
+		oneOf("abandoned", &h.abandoned, notAbandoned, whenFenced, whenStarted, whenRepaired),
 	}
 }
 
@@ -76,8 +77,14 @@ func (h *history) drawOutage(random *rand.Rand) {
 	if h.outage == lockout {
 		h.auth = on
 	}
-	if h.killed == whenSeeded {
-		h.killed = whenPaused
+	switch {
+	case h.outage == noSpace || h.outage == lockout: // no member is started
+		h.abandoned = notAbandoned
+		if h.killed == whenSeeded {
+			h.killed = whenPaused
+		}
+	default:
+		h.killed = notKilled
 	}
 	isLeftOut := func(e event) bool { return e == promotion || slices.Contains(impairments, e) }
 	h.events = append(slices.DeleteFunc(h.events, isLeftOut), lagReplica)
@@ -89,6 +96,8 @@ func (h history) checkOutage() error {
 		return errors.New("a lockout needs auth=on")
 	case h.outage == noOutage && h.mishap != noMishap:
 		return errors.New("the key patroni needs an outage")
+	case h.abandoned != notAbandoned && h.outage != lostQuorum && h.outage != blackout:
+		return errors.New("the key abandoned needs an outage whose repair starts members")
 	case h.outage != noOutage && (h.disaster != etcdAlone || h.victim != noHost):
 		return errors.New("an outage has no other disaster and no victim")
 	}
@@ -189,7 +198,10 @@ func (o *operator) endOutage(ctx context.Context) error {
 	operating, done := context.WithCancel(ctx)
 	reconnected := make(chan error)
 	go func() { reconnected <- o.reconnectLeader(ctx, operating) }()
-	err := o.followStatus(ctx)
+	err := o.abandonRepair(ctx)
+	if err == nil {
+		err = o.followStatus(ctx)
+	}
 	done()
 	if err := errors.Join(err, <-reconnected); err != nil {
 		return err

@@ -68,7 +68,7 @@ func (h history) inWords() string {
 		lines = append(lines, eventWords[e])
 	}
 	if h.outage != noOutage {
-		lines = append(lines, outageWords[h.outage], mishapWords[h.mishap], "The operator follows status.", killWords[h.killed])
+		lines = append(lines, outageWords[h.outage], mishapWords[h.mishap], abandonWords[h.abandoned], "The operator follows status.", killWords[h.killed])
 		return strings.TrimSpace(strings.Join(lines, "\n"))
 	}
 	lines = append(lines, disasterWords[h.disaster])

@@ -120,7 +120,7 @@ func TestKilledInLanesAndRepeated(t *testing.T) {
 	} {
 		titles := []string{"start PostgreSQL if it may have the newest data", "promote it unless it is the primary", "resume Patroni of pg-001"}
 		if name == "disarmAlarm" {
-			titles = []string{"stop Patroni and its replica", "pause Patroni of pg-001", "start Patroni again", "resume Patroni of pg-001"}
+			titles = []string{"fence pg-001-3 with the tag nofailover", "pause Patroni of pg-001", "lift the fence of pg-001-3", "resume Patroni of pg-001"}
 		}
 		for _, title := range titles {
 			t.Run(name+"/"+title, func(t *testing.T) {
@@ -137,12 +137,12 @@ func TestKilledInLanesAndRepeated(t *testing.T) {
 	}
 }
 
-func TestHostDiesWhilePatronisAreStopped(t *testing.T) {
+func TestHostDiesWhileItIsFenced(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, 3, func(s *site) {
 		s.Etcd().Alarms[s.IDOn(fake.Hosts[0])] = "NOSPACE"
 		s.CutPowerOfDatabases()
-		s.atStep(plan.StepStopPatroni, func() { s.Clusters[2].Machines[2].On = false })
+		s.atStep(plan.StepTagPatroni, func() { s.Clusters[2].Machines[2].On = false })
 		require.Error(s.T, s.run(procedure.DisarmAlarm{}))
 		s.requirePrimaries(s.Clusters[:2])
 		require.Empty(s.T, s.Clusters[2].Leader, "only the cluster of that host waits for the next run")
@@ -182,11 +182,12 @@ func TestOvertakenClusterLeavesNoOtherPaused(t *testing.T) {
 					delete(etcd.Keys, prefixOf(s.Clusters[1])+"leader")
 					if isOvertaken {
 						etcd.Keys[prefixOf(s.Clusters[0])+"leader"].Value = []byte("pg-000-2")
+						s.Clusters[0].Machines[0].StopPatroni()
 					}
 				})
 				err := s.powerCut()
 				if isOvertaken {
-					require.ErrorContains(s.T, err, "has taken the leader key of pg-000")
+					require.ErrorContains(s.T, err, "pg-000-1 on 10.20.0.1 may have rows that the primary pg-000-2")
 					require.True(s.T, s.Clusters[0].Machines[0].Patroni.Down, "its old primary is not started")
 				} else {
 					require.NoError(s.T, err)

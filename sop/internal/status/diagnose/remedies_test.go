@@ -41,6 +41,18 @@ type remedyCase struct {
 	newRun func() *fake.Operator
 	// byHand does what the diagnosis leaves to a person.
 	byHand func()
+	// runsOnHost has the effect of a printed shell line that the fake hosts cannot run.
+	runsOnHost func()
+}
+
+// fenceReplica leaves a stop fence on the replica of a PostgreSQL cluster.
+func (c *remedyCase) fenceReplica(fence view.Fence) *fake.Machine {
+	c.WithClients(3)
+	m := c.World.Machines[fake.PgHosts[0]]
+	m.StopPatroni()
+	m.Lay(view.FenceRecordPath(config.PatroniUnit), "root", "root", 0o644, string(fence.Record()))
+	m.Lay(view.StartBlockPath(config.PatroniUnit), "root", "root", 0o644, string(view.StartBlock(config.PatroniUnit)))
+	return m
 }
 
 // setVars adds variables to the inventory, which a person removes again.
@@ -299,6 +311,13 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.KillAt(rebuild, "promote it unless it is the primary")
 			time.Sleep(time.Minute)
 		},
+		"postgres-fenced": func(c *remedyCase) {
+			c.fenceReplica(view.Fence{By: "startMember", Stopped: true, Units: []string{config.PatroniUnit}})
+		},
+		"postgres-excluded": func(c *remedyCase) {
+			m := c.fenceReplica(view.Fence{By: "startMember", Stopped: true, Units: []string{config.PatroniUnit}, Excluded: true})
+			c.runsOnHost = func() { m.Patroni.IsEmpty = true }
+		},
 		"postgres-not-safe": func(c *remedyCase) {
 			primary := c.World.Machines[c.WithClients(3).Leader].Patroni
 			primary.On, primary.Down = false, true
@@ -396,6 +415,10 @@ func (c *remedyCase) execute(a advice.Command) {
 	}
 	if ip, isFlush := strings.CutPrefix(a.Shell, "ip address flush to "); isFlush {
 		c.World.Machines[a.Host].Addrs[ip] = false
+		return
+	}
+	if a.Shell != "" && c.runsOnHost != nil {
+		c.runsOnHost()
 		return
 	}
 	if regexp.MustCompile(`^(systemctl restart|systemctl reload|systemctl stop|patronictl|vi|runuser|mkdir) `).MatchString(a.Shell) {
