@@ -31,6 +31,7 @@ func TestBadValuesAreRefusedWithTheirLine(t *testing.T) {
 		{"group: etcd", "group: ../../x", "expected a name"},
 		{"group: etcd", "gruop: etcd", `unknown key "gruop"`},
 		{"group: etcd", "group: &a etcd", "no YAML anchors"},
+		{"group: etcd", "group: ! etcd", "YAML reads as a tag"},
 		{"service: running", "service: dancing", "expected one of running"},
 		{"address: 10.10.10.10", "address: 169.254.0.1", "expected the IP address of a host"},
 		{"data-dir: /data/etcd", "data-dir: /data/../../etc", "expected an absolute path"},

@@ -18,6 +18,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/internal/yamltag"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -60,6 +61,7 @@ func Parse(path string, content []byte) (*Capture, error) {
 	for _, stage := range []func(){
 		func() { r.plain(&doc, 0) },
 		func() { r.version(&doc) },
+		func() { r.tags(content, &doc) },
 		func() { r.value(doc.Content[0], reflect.ValueOf(c).Elem(), "", "") },
 		func() { r.hosts(c) },
 		func() { r.inventory(c) },
@@ -100,6 +102,13 @@ func (r *reader) plain(n *yaml.Node, depth int) {
 		for _, child := range n.Content {
 			r.plain(child, depth+1)
 		}
+	}
+}
+
+// tags refuses the tags that the reader would drop.
+func (r *reader) tags(content []byte, doc *yaml.Node) {
+	for _, line := range yamltag.UnknownLines(content, doc.Content) {
+		r.fail(line, "%v", yamltag.ErrUnknown)
 	}
 }
 

@@ -350,4 +350,9 @@ func TestValidPortsMustDiffer(t *testing.T) {
 func TestUnquotedPasswordIsNotPrinted(t *testing.T) {
 	_, err := parseYAML([]byte("all:\n  vars:\n    etcd_root_password: *Secret\n"))
 	require.EqualError(t, err, "line 3: a value begins with *, and is neither quoted nor a known alias")
+
+	for _, password := range []string{"!Secret", "! Secret"} {
+		_, err = parseYAML([]byte("all:\n  vars:\n    etcd_root_password: " + password + "\n"))
+		require.EqualError(t, err, "line 3: a value begins with !, which YAML reads as a tag and not as text; put the whole value in quotes")
+	}
 }

@@ -69,7 +69,7 @@ func readScalar(n *yaml.Node) scalar {
 		switch n.Tag {
 		case "!vault", "!vault-encrypted":
 			return scalar{kind: vault}
-		case "!!str", "!unsafe", "!", iniTag, finalTag:
+		case "!!str", "!unsafe", iniTag, finalTag:
 			return scalar{kind: text, text: n.Value, quoted: true, loose: n.Tag == iniTag || n.Tag == finalTag, final: n.Tag == "!unsafe" || n.Tag == finalTag}
 		case "!!float":
 			return scalar{kind: float, text: n.Value}

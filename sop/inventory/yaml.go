@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/invisible"
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/yamltag"
 )
 
 var errEmpty = errors.New("the file is empty")
@@ -35,7 +36,16 @@ func parseDocument(content []byte) (*yaml.Node, error) {
 	case err != nil:
 		return nil, invisible.ExplainSyntaxError(content, err)
 	}
+	if lines := yamltag.UnknownLines(content, []*yaml.Node{root}, ansibleTags...); len(lines) > 0 {
+		return nil, fmt.Errorf("line %d: %w", lines[0], yamltag.ErrUnknown)
+	}
 	return root, invisible.CheckYAML(root, isPlainText)
+}
+
+// ansibleTags are the tags that Ansible reads, beside the standard ones.
+var ansibleTags = []string{
+	"!vault", "!vault-encrypted", "!unsafe",
+	"!!binary", "!!set", "!!omap", "!!pairs", "!!python/unicode", "!!python/dict",
 }
 
 // decodeAsAnsible also accepts syntax that Ansible's parser accepts and package yaml does not.

@@ -134,6 +134,9 @@ func parse(ctx context.Context, path string, content []byte, inventories *scenar
 			whole.checkCharacters(root)
 		}
 	}
+	if len(roots) > 0 && isScenario(roots[0]) {
+		whole.checkTags(content, roots)
+	}
 	if len(whole.errs) > 0 {
 		return nil, whole.err()
 	}

@@ -204,6 +204,23 @@ func TestScenarioFileErrors(t *testing.T) {
 	}
 }
 
+func TestNegatedCommandNeedsQuotes(t *testing.T) {
+	for text, place := range map[string]string{
+		"run: restart\nchecks:\n  - ! etcdctl get old | grep -q old": "a.yml:3",
+		"script: ! ./runbook.sh":                                     "a.yml:1",
+		"run: restart\nworkload: !false":                             "a.yml:2",
+		"run: restart\nbefore: [shell: ! false]":                     "a.yml:2",
+		"name: a\nrun: restart\n---\nname: b\nscript: ! false":       "a.yml:5",
+	} {
+		fake.ChdirToFiles(t, "a.yml", text)
+		_, err := runner.SuiteSpec{Pattern: "a.yml"}.Select(t.Context())
+		require.ErrorContains(t, err, place+": a value begins with !, which YAML reads as a tag and not as text; put the whole value in quotes")
+	}
+
+	fake.ChdirToFiles(t, "s/a.yml", "script: '! false'", "s/vault.yml", "password: !vault abc")
+	require.Len(t, validFiles(t, runner.SuiteSpec{Pattern: "s"}), 1, "a file of another kind may have its own tags")
+}
+
 func TestScenarioFileDirectories(t *testing.T) {
 	fake.ChdirToFiles(t, "s/a.yml", "run: restart\ninventory: ../pigsty.yml", "s/more/b.yaml", "run: restart", "s/.hidden/c.yml", "run: restart",
 		"s/playbook.yml", "- hosts: all", "s/group_vars/all.yml", "hosts: []", "twice/a.yml", "run: status", "learner/x.yml", "run: status")

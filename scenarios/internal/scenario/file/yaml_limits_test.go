@@ -17,9 +17,10 @@ func TestEndlessScenarioIsNotReadWhole(t *testing.T) {
 func TestLargeScenariosAreRefused(t *testing.T) {
 	for content, want := range map[string]string{
 		"run: restart\nfaults: [&a \"" + strings.Repeat("kill,", 100) + "\"" + strings.Repeat(",*a", 100) + "]": "s.yml:2: the scenario is too large",
-		"run: restart\nfaults: &a [*a]":                              "too large",
-		"run: restart\nhosts: [" + strings.Repeat("a,", 1<<20) + "]": "may have 1 MiB",
-		"all: {vars: {x: [" + strings.Repeat("a,", 1<<20) + "]}}":    "",
+		"name: a\nrun: restart\n---\ncluster: {vars: &a {x: *a}}":                                               "s.yml:4: the scenario is too large",
+		"run: restart\nfaults: &a [*a]":                                                                         "too large",
+		"run: restart\nhosts: [" + strings.Repeat("a,", 1<<20) + "]":                                            "may have 1 MiB",
+		"all: {vars: {x: [" + strings.Repeat("a,", 1<<20) + "]}}":                                               "",
 	} {
 		r := yamlReader{path: "s.yml"}
 		require.Empty(t, r.documents([]byte(content)))

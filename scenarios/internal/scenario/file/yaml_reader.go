@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/internal/invisible"
+	"github.com/etcdrill/etcdrill/internal/yamltag"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
 )
 
@@ -58,6 +59,7 @@ func (r *yamlReader) documents(content []byte) (roots []*yaml.Node) {
 		}
 		return nil
 	}
+	hasScenario := false
 	for decoder := yaml.NewDecoder(bytes.NewReader(content)); ; {
 		var doc yaml.Node
 		switch err := decoder.Decode(&doc); {
@@ -66,10 +68,14 @@ func (r *yamlReader) documents(content []byte) (roots []*yaml.Node) {
 		case err != nil:
 			r.failToParse(cmp.Or(invisible.CheckUTF8(content), invisible.ExplainSyntaxError(content, err)))
 			return roots
-		case isScenario(doc.Content[0]) && !r.withinLimits(doc.Content[0]):
+		}
+		root := doc.Content[0]
+		hasScenario = hasScenario || isScenario(root) // every later document is then read as a scenario
+		if hasScenario && !r.withinLimits(root) {
 			return nil
-		case doc.Content[0].Tag != "!!null":
-			roots = append(roots, doc.Content[0])
+		}
+		if root.Tag != "!!null" {
+			roots = append(roots, root)
 		}
 	}
 }
@@ -90,6 +96,13 @@ func (r *yamlReader) failToParse(err error) {
 func (r *yamlReader) checkCharacters(root *yaml.Node) {
 	if err := invisible.CheckYAML(root, func(key string) bool { return key != "description" }); err != nil {
 		r.failToParse(err)
+	}
+}
+
+// checkTags reports each unknown tag. Without its "!", a command would do the opposite.
+func (r *yamlReader) checkTags(content []byte, roots []*yaml.Node) {
+	for _, line := range yamltag.UnknownLines(content, roots) {
+		r.errs = append(r.errs, lineError{line, yamltag.ErrUnknown.Error()})
 	}
 }
 
