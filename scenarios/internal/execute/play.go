@@ -45,16 +45,19 @@ type PlaySpec struct {
 	userPath string      // PATH of the user's shell commands; empty is the system's
 }
 
-// labFlag returns the flag that makes a command run on the same kind of lab.
-func (spec PlaySpec) labFlag() string {
+// labKind returns the kind of lab that the scenarios run on.
+func (spec PlaySpec) labKind() string {
 	if spec.Stand != nil {
-		return " -lab=container"
+		return rig.ContainerLab
 	}
 	if spec.Loopback {
-		return " -lab=loopback"
+		return rig.LoopbackLab
 	}
-	return ""
+	return rig.EmbeddedLab
 }
+
+// LabOf returns the kind of lab of a result.
+func LabOf(r Result) string { return cmp.Or(r.lab, rig.EmbeddedLab) }
 
 // fallbackNote says why a scenario runs on the container lab. It is empty if the user chose the lab.
 func (spec PlaySpec) fallbackNote() string {
@@ -88,7 +91,7 @@ type Result struct {
 	Points   []moment.Moment   // the points that the procedure reached
 	Remains  map[string]string // the final state, for a sweep
 
-	lab        string // the flag that selects the kind of lab, with a leading space
+	lab        string // the kind of lab
 	voters     int    // at the start of the procedure
 	limit      string // see LimitOf
 	fallback   string // see FallbackOf
@@ -113,7 +116,7 @@ type Struck struct {
 func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	began := time.Now()
 	sc = scenario.ExpandSwarm(sc, spec.Seed, FaultFilter(spec))
-	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labFlag(), fallback: spec.fallbackNote()}
+	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labKind(), fallback: spec.fallbackNote()}
 	end := func(v result.Verdict, format string, args ...any) Result {
 		r.Verdict, r.Seconds = v, result.Seconds(time.Since(began))
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
@@ -183,7 +186,7 @@ func (p *scenarioRunner) labels() (name, description, rerun string) {
 	if note := p.spec.fallbackNote(); note != "" {
 		description += ". Lab: " + note
 	}
-	r := Result{Scenario: p.sc, Seed: p.spec.Seed, lab: p.spec.labFlag()}
+	r := Result{Scenario: p.sc, Seed: p.spec.Seed, lab: p.spec.labKind()}
 	return "scenario " + p.sc.Name, description, RerunCommand(r, "etcdrill ")
 }
 
@@ -202,7 +205,10 @@ func RerunCommand(r Result, prefix string) string {
 	if file := scenario.ExtrasOf(&r.Scenario).File; file != "" {
 		what = command.Quoted(file + scenario.ExtrasOf(&r.Scenario).Selector)
 	}
-	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, scenario.ExtrasOf(&r.Scenario).InventoryFlag+scenario.ExtrasOf(&r.Scenario).EtcdFlag, r.Seed, r.lab)
+	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d", prefix, what, scenario.ExtrasOf(&r.Scenario).InventoryFlag+scenario.ExtrasOf(&r.Scenario).EtcdFlag, r.Seed)
+	if lab := LabOf(r); lab != rig.EmbeddedLab {
+		again += " -lab=" + lab
+	}
 	if FailsOnlyStrictly(r) {
 		again += " -strict"
 	}
@@ -225,10 +231,10 @@ func FailsOnlyStrictly(r Result) bool { return r.failsOnlyStrictly }
 
 // LimitedResult returns the result of a scenario that is not run, because it would meet a limit of its lab.
 func LimitedResult(spec PlaySpec, sc scenario.Scenario, limit string) Result {
-	return Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Unknown, Reasons: []string{limit}, lab: spec.labFlag(), limit: limit}
+	return Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Unknown, Reasons: []string{limit}, lab: spec.labKind(), limit: limit}
 }
 
 // SkippedResult returns the result of a scenario that is not run.
 func SkippedResult(spec PlaySpec, sc scenario.Scenario, seed int64, why string) Result {
-	return Result{Scenario: sc, Seed: seed, Verdict: result.Skipped, Reasons: []string{why}, lab: spec.labFlag()}
+	return Result{Scenario: sc, Seed: seed, Verdict: result.Skipped, Reasons: []string{why}, lab: spec.labKind()}
 }

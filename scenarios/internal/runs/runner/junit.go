@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"strconv"
@@ -62,9 +63,11 @@ func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 		}
 		if note := execute.FallbackOf(r); note != "" {
 			c.Properties = append(c.Properties, junitProperty{"lab", Clean(note)})
-			c.Out = Clean(fallbackText(r))
 		}
-		why := &junitReason{Type: string(r.Verdict), Text: Clean(strings.Join(r.Reasons, "\n"))}
+		// GitLab shows no property, and Jenkins only with an option. Some systems show only the
+		// reason of a test that failed, and others only its output.
+		c.Out = Clean(reproduction(r, spec.Prefix))
+		why := &junitReason{Type: string(r.Verdict), Text: Clean(strings.Join(r.Reasons, "\n")) + "\n\n" + c.Out}
 		if len(r.Reasons) > 0 {
 			why.Message = Clean(r.Reasons[0])
 		}
@@ -91,6 +94,16 @@ func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 		return nil, fmt.Errorf("write JUnit file: %w", err)
 	}
 	return append([]byte(xml.Header), append(b, '\n')...), nil
+}
+
+// reproduction returns the lines that a reader needs to run a scenario again.
+func reproduction(r execute.Result, prefix string) string {
+	lab := cmp.Or(execute.FallbackOf(r), execute.LabOf(r))
+	text := fmt.Sprintf("seed: %d\nlab: %s\nagain: %s\n", r.Seed, lab, execute.RerunCommand(r, prefix))
+	if r.Dir != "" {
+		text += "run directory: " + r.Dir + "\n"
+	}
+	return text
 }
 
 // WriteJUnit writes the file that the spec names.

@@ -158,7 +158,27 @@ func TestJUnit(t *testing.T) {
 	require.Equal(t, "infra", s.Cases[3].Error.Type)
 	require.NotNil(t, s.Cases[4].Skipped)
 	require.Nil(t, s.Cases[0].Failure)
-	require.Equal(t, "kill leader (10.10.10.10)\n", s.Cases[0].Out)
+	require.True(t, strings.HasSuffix(s.Cases[0].Out, "\nkill leader (10.10.10.10)\n"), s.Cases[0].Out)
+}
+
+// GitLab and Jenkins do not show properties.
+func TestJUnitTextSaysHowToRunAgain(t *testing.T) {
+	for want, spec := range map[string]execute.PlaySpec{
+		"seed: 7\nlab: embedded\nagain: etcdrill scenario:run a -seed=7\nrun directory: runs/1\n":                 {},
+		"seed: 7\nlab: loopback\nagain: etcdrill scenario:run a -seed=7 -lab=loopback\nrun directory: runs/1\n":   {Loopback: true},
+		"seed: 7\nlab: container\nagain: etcdrill scenario:run a -seed=7 -lab=container\nrun directory: runs/1\n": {Stand: &rig.Stand{}},
+	} {
+		r := execute.SkippedResult(spec, scenario.Scenario{Name: "a"}, 7, "a write is missing")
+		r.Verdict = result.Violation
+		r.Dir = "runs/1"
+		res := SuiteResult{Results: []execute.Result{r}}
+		b, err := res.JUnit(SuiteSpec{Prefix: "etcdrill "})
+		require.NoError(t, err)
+		var read junitSuites
+		require.NoError(t, xml.Unmarshal(b, &read))
+		require.Equal(t, want, read.Suites[0].Cases[0].Out)
+		require.Equal(t, "a write is missing\n\n"+want, read.Suites[0].Cases[0].Failure.Text)
+	}
 }
 
 func TestFailureLeadsToTheOperators(t *testing.T) {
