@@ -48,8 +48,9 @@ func ClientEnv(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab, inventoryOnly)
 }
 
 // Alarm has the targets alarm:...
@@ -129,8 +130,9 @@ func AddMember(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo, lab)
+	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo, lab, inventoryOnly)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -153,8 +155,9 @@ func RemoveMember(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
+	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab, inventoryOnly)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -178,8 +181,9 @@ func ReplaceMember(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab, inventoryOnly)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -203,8 +207,9 @@ func Migrate(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab, inventoryOnly)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -229,8 +234,9 @@ func ReloadConfig(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
 }
 
 // Restart restarts the members one at a time, the leader last.
@@ -251,8 +257,9 @@ func Restart(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
+	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -275,8 +282,9 @@ func Upgrade(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
 }
 
 // MoveLeader transfers the leadership.
@@ -297,8 +305,9 @@ func MoveLeader(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
+	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -320,8 +329,9 @@ func Defrag(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
+	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
 }
 
 // Compact compacts the key history up to a revision.
@@ -343,8 +353,9 @@ func Compact(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
+	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
 }
 
 // Disarm disarms the alarms whose cause is gone.
@@ -364,8 +375,9 @@ func (Alarm) Disarm(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
+	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -388,8 +400,9 @@ func RotateCerts(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
 }
 
 // EnableAuth enables authentication.
@@ -409,8 +422,9 @@ func EnableAuth(
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
+	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
 }
 
 // StopCluster pauses Patroni and stops all members, for a planned outage.
@@ -430,8 +444,9 @@ func StopCluster(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "stopCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
+	return cli.Mage(ctx, "stopCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
 }
 
 // PausePatroni keeps a PostgreSQL cluster from promoting a replica during a repair by hand.
@@ -451,8 +466,9 @@ func PausePatroni(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "pausePatroni", scope, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab)
+	return cli.Mage(ctx, "pausePatroni", scope, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab, inventoryOnly)
 }
 
 // StartCluster starts the members and each primary, and resumes Patroni.
@@ -471,8 +487,9 @@ func StartCluster(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "startCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab)
+	return cli.Mage(ctx, "startCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab, inventoryOnly)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -494,8 +511,9 @@ func Snapshot(
 	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab, inventoryOnly)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -517,8 +535,9 @@ func Restore(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
+	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -538,8 +557,9 @@ func StartMember(
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
+	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -559,8 +579,9 @@ func StopMember(
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
+	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -580,8 +601,9 @@ func RepairMember(
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
+	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -601,8 +623,9 @@ func ForgetHost(
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
 }
 
 // CreateCluster creates the cluster that the inventory describes.
@@ -625,8 +648,9 @@ func CreateCluster(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -648,8 +672,9 @@ func DestroyCluster(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
@@ -669,8 +694,9 @@ func PurgeCluster(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
+	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -691,8 +717,9 @@ func PurgeHost(
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
+	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
 }
 
 // Rehearse runs the drill: a cluster's whole life in a lab, under load and with a kill.

@@ -10,8 +10,8 @@ import (
 
 // Rehearse runs one procedure under load on a twin: a lab with the same members, variables and
 // addresses as the real cluster, and a CA of its own. With a Production, the procedure may also
-// be status, whose whole remedy is then run; and the verdict is unknown if production would refuse
-// the procedure or has another plan than the twin. Errors are as for Drill.
+// be status, whose whole remedy is then run; and the verdict is unknown if production was not reached,
+// would refuse the procedure, or has another plan than the twin. Errors are as for Drill.
 func Rehearse(ctx context.Context, spec RehearseSpec) (Summary, error) {
 	return rehearse.Rehearse(ctx, spec)
 }
@@ -69,7 +69,8 @@ type RehearseSpec = rehearse.RehearseSpec
 // Fields:
 //
 //	Capture *capture.Capture
-//	    Capture describes the cluster. It is not needed if the Preflight has a Problem.
+//	    Capture describes the cluster. It is not needed if the Preflight has a Problem. If both are
+//	    missing, production was not reached, and the verdict is unknown.
 //	Preflight Preflight
 //	    Preflight is how the procedure would begin there. A rehearsal of status has none.
 //	Status sop.Report

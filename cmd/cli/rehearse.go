@@ -61,13 +61,15 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	if _, spec.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
 	}
-	if spec.Production, err = s.readProduction(ctx, p); err != nil {
-		return failed(err)
+	if !s.call.Bool("inventoryOnly") {
+		if spec.Production, err = s.readProduction(ctx, p); err != nil {
+			return failed(err)
+		}
 	}
-	if err := readForTwin(ctx, p, spec.Production); err != nil {
-		return failed(err)
-	}
-	if spec.Production == nil || spec.Production.Preflight.Problem == "" {
+	if needsTwin(spec.Production) {
+		if err := readForTwin(ctx, p, spec.Production); err != nil {
+			return failed(err)
+		}
 		if err := argsForTwin(spec.Args, p); err != nil {
 			return err
 		}
@@ -85,6 +87,12 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	return judged(ctx, sum.Verdict, err)
 }
 
+// needsTwin reports whether a rehearsal gets as far as building its twin. Production is nil for a
+// twin from the inventory alone.
+func needsTwin(production *scenarios.Production) bool {
+	return production == nil || (production.Capture != nil && production.Preflight.Problem == "")
+}
+
 // argsForTwin replaces the arguments that mean something else in a twin.
 func argsForTwin(args []string, p sop.Procedure) (err error) {
 	switch args[0] {
@@ -100,8 +108,8 @@ func argsForTwin(args []string, p sop.Procedure) (err error) {
 	return failed(err)
 }
 
-// readProduction captures the cluster, and finds out how the procedure would begin there. It returns
-// nil if no host and no member can be reached.
+// readProduction captures the cluster, and finds out how the procedure would begin there. The result
+// is empty if no host and no member can be reached.
 func (s *session) readProduction(ctx context.Context, p sop.Procedure) (*scenarios.Production, error) {
 	fmt.Fprintln(s.Stderr, "reading production; nothing is changed there")
 	var pre scenarios.Preflight
@@ -110,8 +118,7 @@ func (s *session) readProduction(ctx context.Context, p sop.Procedure) (*scenari
 	}
 	c, err := s.site.Capture(ctx, sop.SubjectsOf(p)...)
 	if errors.Is(err, sop.ErrNothingToCapture) {
-		fmt.Fprintf(s.Stderr, "warning: %v\n", err)
-		return nil, nil
+		return &scenarios.Production{}, nil
 	}
 	if p != nil {
 		// A cluster that the procedure refuses may also be one that cannot be captured.

@@ -52,7 +52,7 @@ func rehearsalRefusal(p sop.Procedure, production *scenarios.Production) error {
 // readForTwin adds the keys, users and roles that a runbook needs in its twin.
 func readForTwin(ctx context.Context, p sop.Procedure, production *scenarios.Production) error {
 	book, isRunbook := runbookOf(p)
-	if !isRunbook || production == nil || production.Preflight.Problem != "" {
+	if !isRunbook || production == nil {
 		return nil
 	}
 	data, err := book.ReadForTwin(ctx)

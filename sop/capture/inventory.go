@@ -131,7 +131,7 @@ const extraConfig = "etcd_extra_config"
 
 var (
 	// outsideVariables name files on the admin host, software to install, or ways to connect.
-	outsideVariables = regexp.MustCompile(`^(ansible_|etcd_binary_|etcd_package|etcd_client_(cert|key|ca)$|pg_etcd_password$)`)
+	outsideVariables = regexp.MustCompile(`^(ansible_|etcd_binary_|etcd_package|etcd_client_(cert|key|ca)$)`)
 	aPlainValue      = regexp.MustCompile(`^(\w[\w.:@+-]*(/\d{1,3})?)?$`)
 )
 

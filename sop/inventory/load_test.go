@@ -259,6 +259,29 @@ func TestEditing(t *testing.T) {
 	require.ErrorContains(t, err, "write the range without 10.0.0.2")
 }
 
+func TestTwinHasAPasswordForClientsIfTheSiteHas(t *testing.T) {
+	withoutAnsible(t)
+	for written, want := range map[string]string{
+		"s3cret":           twinPassword,
+		"123456":           twinPassword,
+		"!vault s3cret":    twinPassword,
+		"'{{ in_vault }}'": twinPassword,
+		"'{{ blank }}'":    "",
+		"''":               "",
+		"null":             "",
+	} {
+		v, err := Parse("site.yml", []byte("etcd: { hosts: { 10.0.0.1: { etcd_seq: 1 } } }\n"+
+			"shop: { hosts: { 10.0.0.2: { pg_role: primary } }, vars: { blank: '', pg_etcd_password: "+written+" } }\n"))
+		require.NoError(t, err)
+		text, err := v.Twin(t.Context(), "etcd")
+		require.NoError(t, err, written)
+		twin, err := Parse("twin.yml", text)
+		require.NoError(t, err)
+		password, _ := twin.Host("10.0.0.2").Vars["pg_etcd_password"].(string)
+		require.Equal(t, want, password, written)
+	}
+}
+
 func TestTwin(t *testing.T) {
 	tree{
 		"inv/hosts": "# root: s3cret\n[etcd]\n10.0.0.[1:3] ansible_password=s3cret\n[pg]\n10.0.0.3 pg_role=primary\n10.0.0.8\n[dbs:children]\npg\n[etcd:vars]\netcd_safeguard=yes\netcd_port=1\n",

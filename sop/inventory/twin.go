@@ -12,9 +12,11 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 )
 
-// twinPassword stands in a twin for etcd_root_password.
+// twinPassword stands in a twin for each password.
 const twinPassword = "lab-only-password"
 
 // Twin writes the inventory as one self-contained YAML file for a lab: the same
@@ -23,7 +25,7 @@ const twinPassword = "lab-only-password"
 // host_vars.
 //
 // It holds no secret, because it holds nothing else: no comment, no other
-// variable and no connection setting. etcd_root_password is replaced.
+// variable and no connection setting. etcd_root_password and pg_etcd_password are replaced.
 //
 // It fails where something that applies to the group is not known, since the
 // twin would then not behave like the cluster.
@@ -98,6 +100,8 @@ func (x values) forTwin() map[string]any {
 		case !ok || strings.HasPrefix(k.Name, "ansible_") || slices.Contains(addressVariables, k.Name):
 		case k.Name == "etcd_root_password" && readScalar(y.value).kind != null:
 			vars[k.Name] = twinPassword
+		case k.Name == varname.ClientPassword && !isEmpty(y): // Pigsty's default is an empty one
+			vars[k.Name] = twinPassword
 		case k.check == aSecret:
 		case y.unresolved == nil:
 			vars[k.Name] = withoutSecrets(x.v.plain(y.value))
@@ -119,6 +123,12 @@ func (x values) forTwin() map[string]any {
 		}
 	}
 	return vars
+}
+
+// isEmpty reports whether a variable is known to be null or an empty text.
+func isEmpty(y variable) bool {
+	s := readScalar(y.value)
+	return s.kind == null || (s.kind == text && s.text == "")
 }
 
 // withoutSecrets leaves out the settings of a map that look like passwords.

@@ -47,7 +47,7 @@ func (r *Runbook) Run(procedure string, args ...string) *Step {
 
 // flagsOfTheRun are the options of a procedure that the front end applies to a whole run.
 var flagsOfTheRun = []string{
-	"plan", "sudo", "rehearse", "fault", "lab", "snapshot", "tunnel", "askBecomePass", "json", "verbose",
+	"plan", "sudo", "rehearse", "fault", "lab", "inventoryOnly", "snapshot", "tunnel", "askBecomePass", "json", "verbose",
 	"waive", "reason", "confirm", "expect", "notAfter", "inventory",
 }
 

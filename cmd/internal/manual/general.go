@@ -65,6 +65,7 @@ var commonOptions = map[string]string{
 	"rehearse":      "The real cluster is only read",
 	"fault":         "",
 	"lab":           "",
+	"inventoryOnly": "Use it if the real cluster cannot be reached. A pass then proves nothing about that cluster",
 	"snapshot":      "It may be in any form that `restore` accepts",
 	"tunnel":        "",
 	"waive":         "`NAME:HOST` skips one for a single host. `help NAME` shows the risk",

@@ -115,7 +115,7 @@ func (s *site) readOnlyLines(t *testing.T, release, snapshot string) (lines [][]
 }
 
 // commonSwitches change only the output or the way to the hosts, or start a lab.
-var commonSwitches = []string{"json", "verbose", "tunnel", "askBecomePass", "rehearse"}
+var commonSwitches = []string{"json", "verbose", "tunnel", "askBecomePass", "rehearse", "inventoryOnly"}
 
 // requireHarmless runs commands, and requires that the members and the hosts' files stay as they are.
 func (s *site) requireHarmless(t *testing.T, lines [][]string) {

@@ -24,7 +24,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/runs/rehearse"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
@@ -73,9 +72,9 @@ func (s *simulation) compareRehearsal(args []string, counts *rehearsalCounts) {
 	before := s.productionState()
 	sum, printed := s.rehearsal(args)
 	s.requireUnchanged(before)
-	if sum.Twin == result.FromInventory {
+	if strings.Contains(printed, "unknown: production was not reached") {
 		require.False(s.t, slices.ContainsFunc(s.inventoryHosts(), s.inSight), "a host was in reach:\n%s", printed)
-		require.Contains(s.t, wording.Unfold(printed), "production was not reached")
+		require.Equal(s.t, result.Unknown, sum.Verdict)
 		return
 	}
 

@@ -33,7 +33,7 @@ func TestRehearseAddMember(t *testing.T) {
 	require.Zero(t, sum.LostWrites)
 	require.Positive(t, sum.AckedWrites)
 	require.Len(t, sum.Procedures, 2)
-	require.Contains(t, sum.Text(), "pass (from the inventory only; production was not reached): ")
+	require.Contains(t, sum.Text(), "pass (from the inventory only; not a test of production): ")
 	add := sum.Procedures[1]
 	require.True(t, add.UnderLoad)
 	require.NotEmpty(t, add.Steps)

@@ -189,7 +189,7 @@ func TestCaptureHasNoSecrets(t *testing.T) {
 	require.NoError(t, err)
 	text, err := captureOf(t, twin, rig).Marshal()
 	require.NoError(t, err)
-	for _, read := range []string{"/etc/patroni.yml", "the setting auth-token", "etcd_root_password"} {
+	for _, read := range []string{"/etc/patroni.yml", "the setting auth-token", "etcd_root_password", "pg_etcd_password: lab-only-password"} {
 		require.Contains(t, string(text), read)
 	}
 	require.NotContains(t, string(text), secret)

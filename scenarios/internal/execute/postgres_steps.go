@@ -41,6 +41,7 @@ func postgresSetUp(steps scenario.PostgresSteps) (all []Step) {
 		if err != nil {
 			return err
 		}
+		content = rig.DisableVariables(content, "pg_etcd_password") // the twin of a user's inventory may have it
 		withPassword := postgresVariable.ReplaceAll(content, []byte("${0}\n${1}pg_etcd_password: "+rig.LabPassword+"-pg"))
 		return os.WriteFile(ex.Rig.Inventory(), withPassword, 0o600)
 	})

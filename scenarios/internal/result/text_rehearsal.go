@@ -68,7 +68,7 @@ func workOf(entry string) string {
 // verdictText is the verdict, with a note on what it does not cover.
 func (s *Summary) verdictText() string {
 	if s.Twin == FromInventory {
-		return string(s.Verdict) + " (from the inventory only; production was not reached)"
+		return string(s.Verdict) + " (from the inventory only; not a test of production)"
 	}
 	if left := s.notRehearsedText(); left != "" && s.Verdict == Pass {
 		return string(s.Verdict) + " (not rehearsed: " + left + ")"

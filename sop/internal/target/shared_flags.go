@@ -25,6 +25,8 @@ func procedureFlags(own ...Flag) []Flag {
 		beside(text("fault"), "rehearse").about("with -rehearse: faults to inject, such as "+
 			"isolate:leader@promote+3s; see fault:list"),
 		rehearsalLab(),
+		beside(boolean("inventoryOnly"), "rehearse").about("with -rehearse: build the twin from the inventory alone, "+
+			"as a new and healthy cluster").addedIn(11),
 		tunnel(),
 		beside(each("waive", waivable), "reason").about("names of safeguards to skip, comma separated"),
 		text("reason").about("a ticket or a sentence for the journals; required with -waive"),

@@ -18,7 +18,7 @@ import (
 // fromInventory describes a twin without a capture: a new, healthy cluster on the inventory's hosts.
 func (rh *rehearsal) fromInventory(spec RehearseSpec) (err error) {
 	if rh.args[0] == StatusVerb {
-		return errors.New("production was not reached, so there is no remedy to rehearse")
+		return errors.New("a twin from the inventory is healthy, so there is no remedy to rehearse")
 	}
 	inv := spec.Source
 	if inv == nil {

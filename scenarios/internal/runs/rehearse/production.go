@@ -21,7 +21,8 @@ import (
 
 // Production is what a rehearsal has read from the real cluster.
 type Production struct {
-	// Capture describes the cluster. It is not needed if the Preflight has a Problem.
+	// Capture describes the cluster. It is not needed if the Preflight has a Problem. If both are
+	// missing, production was not reached, and the verdict is unknown.
 	Capture *capture.Capture
 	// Preflight is how the procedure would begin there. A rehearsal of status has none.
 	Preflight Preflight
@@ -51,18 +52,39 @@ type Preflight struct {
 // as JSON.
 const PreflightHook = "ETCDRILL_PREFLIGHT"
 
-// wouldNotBegin reports a procedure that production would not begin. That needs no lab. It
-// still makes a run directory, so that runs/latest is not an earlier pass.
+// wouldNotBegin reports a procedure that production would not begin.
 func wouldNotBegin(spec RehearseSpec) (result.Summary, error) {
-	began, line, pre := time.Now(), strings.Join(withoutProduction(spec.Args), " "), spec.Production.Preflight
+	pre := spec.Production.Preflight
 	reason := "production would refuse it"
 	if pre.Status != sop.ExitRefused {
 		reason = "it would fail in production before its first change"
 	}
+	again := result.NextStep{Purpose: "remove that cause, and rehearse again", Command: spec.commandLine(spec.Args...)}
+	return endWithoutTwin(spec, reason, pre, []result.NextStep{again})
+}
+
+// notReached reports a rehearsal that knows nothing about production.
+func notReached(spec RehearseSpec) (result.Summary, error) {
+	next := []result.NextStep{{Purpose: "find out why", Command: spec.commandLine(StatusVerb)}}
+	if len(spec.Args) > 0 && spec.Args[0] != StatusVerb { // a healthy twin needs no remedy
+		next = append(next, result.NextStep{
+			Purpose: "or rehearse it on a twin from the inventory alone",
+			Command: spec.commandLine(append(withoutFlags(spec.Args, "inventoryonly"), "-inventoryOnly")...),
+		})
+	}
+	pre := Preflight{Problem: sop.ErrNothingToCapture.Error(), Status: sop.ExitUndecided}
+	return endWithoutTwin(spec, "production was not reached", pre, next)
+}
+
+// endWithoutTwin gives a rehearsal the verdict unknown. That needs no lab. It still makes a run
+// directory, so that runs/latest is not an earlier pass.
+func endWithoutTwin(spec RehearseSpec, reason string, pre Preflight, next []result.NextStep) (result.Summary, error) {
+	began := time.Now()
+	line := strings.Join(withoutProduction(spec.Args), " ")
 	sum := result.Summary{Verdict: result.Pass, Seed: spec.Seed, Name: "rehearsal of " + line, Began: began, Rerun: spec.rerun(), Refused: pre.Safeguard, Checks: []result.Finding{}, Unknown: []string{},
 		Procedures: []result.Procedure{{Name: line, Command: line, Main: true, Verdict: result.Unknown, Reason: reason, Status: pre.Status, Steps: []result.Step{}}}}
 	result.Blame(&sum, result.Unknown, "%s: %s: %s", line, reason, pre.Problem)
-	sum.Next = []result.NextStep{{Purpose: "remove that cause, and rehearse again", Command: spec.commandLine(spec.Args...)}}
+	sum.Next = next
 	dir, err := result.MakeDir(spec.Out, began)
 	if err != nil {
 		return sum, err

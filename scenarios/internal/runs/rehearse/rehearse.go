@@ -76,8 +76,8 @@ const loadAlone = 3 * time.Second
 
 // Rehearse runs one procedure under load on a twin: a lab with the same members, variables and
 // addresses as the real cluster, and a CA of its own. With a Production, the procedure may also
-// be status, whose whole remedy is then run; and the verdict is unknown if production would refuse
-// the procedure or has another plan than the twin. Errors are as for Drill.
+// be status, whose whole remedy is then run; and the verdict is unknown if production was not reached,
+// would refuse the procedure, or has another plan than the twin. Errors are as for Drill.
 func Rehearse(ctx context.Context, spec RehearseSpec) (result.Summary, error) {
 	spec.Group = cmp.Or(spec.Group, "etcd")
 	if spec.Report == nil {
@@ -85,6 +85,9 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (result.Summary, error) {
 	}
 	if spec.Production != nil && spec.Production.Preflight.Problem != "" {
 		return wouldNotBegin(spec)
+	}
+	if spec.Production != nil && spec.Production.Capture == nil {
+		return notReached(spec)
 	}
 	progress := &lineCounter{Writer: spec.Report}
 	spec.Report = progress
@@ -110,7 +113,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (result.Summary, error) {
 	defer remove()
 	about := ""
 	if spec.Production == nil {
-		about = "From the inventory only: production was not reached."
+		about = "From the inventory only: this proves nothing about production."
 	}
 	sh, err := execute.RunSpec{
 		Name: "rehearsal of " + strings.Join(rh.args, " "), Description: about, Seed: spec.Seed, Out: spec.Out, Report: spec.Report, Rerun: spec.rerun(),
@@ -256,7 +259,7 @@ func asOf(s sop.Saved) string {
 // withoutProduction removes the flags that apply only to the real cluster and to its
 // maintenance window. It adds the procedure's RehearsalFlag.
 func withoutProduction(args []string) []string {
-	args = withoutFlags(args, "rehearse", "fault", "lab", "verbose", "askbecomepass", "tunnel", "snapshot", "plan", "json", "confirm", "expect", "notafter")
+	args = withoutFlags(args, "rehearse", "fault", "lab", "inventoryonly", "verbose", "askbecomepass", "tunnel", "snapshot", "plan", "json", "confirm", "expect", "notafter")
 	if always := scenario.ProcedureOf(strings.Join(args, " ")).RehearsalFlag; always != "" {
 		return append(withoutFlags(args, always), "-"+always+"=true")
 	}

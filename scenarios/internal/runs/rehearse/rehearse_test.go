@@ -68,12 +68,30 @@ func TestProductionsRefusalIsShown(t *testing.T) {
 	require.Equal(t, "quorum", saved.Refused)
 }
 
+func TestUnreachedProductionDoesNotPass(t *testing.T) {
+	const verdict = "unknown: production was not reached, so no twin was built\nno host and no member can be reached\n" +
+		"next, find out why: etcdrill status\n"
+	for target, want := range map[string]string{
+		"restart": verdict + "next, or rehearse it on a twin from the inventory alone: etcdrill restart -rehearse -inventoryOnly\n",
+		"status":  verdict,
+	} {
+		var report strings.Builder
+		spec := RehearseSpec{Args: []string{target, "-rehearse"}, Out: t.TempDir(), Report: &report, Production: &Production{}}
+		sum, err := Rehearse(t.Context(), spec)
+		require.NoError(t, err)
+		require.Equal(t, result.Unknown, sum.Verdict)
+		_, afterPath, _ := strings.Cut(report.String(), "\n")
+		require.Equal(t, want, afterPath)
+	}
+}
+
 // Flags that refer to the real cluster are not passed to the twin, and the remaining command
 // still has an effect.
 func TestTwinIsToldNothingOfProduction(t *testing.T) {
 	three, _ := rig.BuiltIn()
 	for typed, want := range map[string]string{
 		"addMember 10.10.10.13 -rehearse=true -notafter=03:00 -expect=cafe": "addMember 10.10.10.13",
+		"restart -rehearse -inventoryOnly":                                  "restart",
 		"restart -rehearse -lab=container":                                  "restart",
 		"clientEnv -rehearse":                                               "clientEnv -install=true",
 		"clientEnv -install -rehearse":                                      "clientEnv -install=true",

@@ -28,7 +28,7 @@ func (spec RehearseSpec) onContainers() string {
 
 // realArgs returns the rehearsed command as it is run on production.
 func (spec RehearseSpec) realArgs() []string {
-	args := withoutFlags(spec.Args, "rehearse", "fault", "lab", "snapshot", "json", "verbose", "plan")
+	args := withoutFlags(spec.Args, "rehearse", "fault", "lab", "inventoryonly", "snapshot", "json", "verbose", "plan")
 	if args[0] == StatusVerb {
 		return append(withoutFlags(args, "sudo"), "-sudo")
 	}
@@ -60,7 +60,7 @@ func (rh *rehearsal) nextSteps(spec RehearseSpec, sum result.Summary) []result.N
 	case sum.Verdict != result.Pass:
 		return []result.NextStep{{Purpose: "remove that cause, and rehearse again", Command: spec.commandLine(spec.Args...)}}
 	case rh.production == nil:
-		return []result.NextStep{{Purpose: "find out why production was not reached", Command: spec.commandLine(StatusVerb)}}
+		return []result.NextStep{{Purpose: "rehearse it on a twin of production", Command: spec.commandLine(withoutFlags(spec.Args, "inventoryonly")...)}}
 	}
 	run := result.NextStep{Purpose: "run it on production", Command: spec.commandLine(onProduction...)}
 	if !rh.containersRunMore {

@@ -178,6 +178,9 @@ func (spec SuiteSpec) schedule(picked []scenario.Scenario) (runs []*job, twins [
 // to run passes: the other shards run the selection.
 func (spec SuiteSpec) conclude(ctx context.Context, res *SuiteResult, began time.Time) error {
 	Finish(res, began)
+	if len(spec.skippedFiles(res.Results)) > 0 {
+		res.Verdict = result.Worse(res.Verdict, result.Unknown)
+	}
 	if len(res.Results) == 0 && spec.Shard.Count > 1 && ctx.Err() == nil {
 		res.Verdict = result.Pass
 		fmt.Fprintf(spec.Report, "shard %s is empty: the other shards run all of %s\n", spec.Shard, spec.Pattern)

@@ -12,11 +12,9 @@ import (
 )
 
 // applyStrict fails a result that has a warning or was skipped, if the spec is strict and the
-// scenario does not expect that. A kill point that a run did not need is not a missing test.
+// scenario does not expect that.
 func (spec SuiteSpec) applyStrict(ctx context.Context, r execute.Result) execute.Result {
 	expected := scenario.ExtrasOf(&r.Scenario)
-	isKillPoint := expected.FinalState != nil
-	mayBeSkipped := isKillPoint || slices.Contains(expected.SkippedOn, cmp.Or(spec.Lab, rig.EmbeddedLab))
 	var reasons []string
 	switch {
 	case !spec.Strict || ctx.Err() != nil:
@@ -26,7 +24,7 @@ func (spec SuiteSpec) applyStrict(ctx context.Context, r execute.Result) execute
 				reasons = append(reasons, "-strict allows no warning: "+w.Checker+": "+w.Reason)
 			}
 		}
-	case r.Verdict == result.Skipped && !mayBeSkipped:
+	case spec.isUnexpectedSkip(r):
 		for _, why := range r.Reasons {
 			reasons = append(reasons, "-strict allows no skipped scenario: "+why)
 		}
@@ -36,3 +34,25 @@ func (spec SuiteSpec) applyStrict(ctx context.Context, r execute.Result) execute
 	}
 	return r
 }
+
+// isUnexpectedSkip reports whether a scenario was skipped, and does not expect that on this kind of
+// lab. A kill point that a run did not need is not a missing test.
+func (spec SuiteSpec) isUnexpectedSkip(r execute.Result) bool {
+	expected := scenario.ExtrasOf(&r.Scenario)
+	isKillPoint := expected.FinalState != nil
+	isExpected := slices.Contains(expected.SkippedOn, spec.labKind())
+	return r.Verdict == result.Skipped && !isKillPoint && !isExpected
+}
+
+// skippedFiles returns the names of the user's own scenarios that did not run, and that keep a run from
+// passing. The built-in suites are meant to be run on any lab, with the scenarios that it supports.
+func (spec SuiteSpec) skippedFiles(results []execute.Result) (names []string) {
+	for _, r := range results {
+		if scenario.ExtrasOf(&r.Scenario).File != "" && spec.isUnexpectedSkip(r) {
+			names = append(names, r.Scenario.Name)
+		}
+	}
+	return slices.Compact(names)
+}
+
+func (spec SuiteSpec) labKind() string { return cmp.Or(spec.Lab, rig.EmbeddedLab) }

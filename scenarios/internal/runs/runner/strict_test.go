@@ -1,7 +1,9 @@
 package runner
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -44,4 +46,30 @@ func TestStrictAllowsOnlyWhatTheScenarioExpects(t *testing.T) {
 	require.Equal(t, result.Violation, verdict("embedded", warned("clients")))
 	require.Equal(t, result.Skipped, verdict("embedded", skipped))
 	require.Equal(t, result.Violation, verdict("container", skipped))
+}
+
+func TestRunDoesNotPassWithoutAScenarioOfTheUser(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		file      string
+		skippedOn []string
+		want      result.Verdict
+	}{
+		"a file":                           {file: "b.yml", want: result.Unknown},
+		"a file that expects it":           {file: "b.yml", skippedOn: []string{"loopback"}, want: result.Pass},
+		"a file that expects it elsewhere": {file: "b.yml", skippedOn: []string{"embedded"}, want: result.Unknown},
+		"a built-in scenario":              {want: result.Pass},
+	} {
+		skipped := execute.Result{Scenario: scenario.Scenario{Name: "b"}, Verdict: result.Skipped, Reasons: []string{"it needs namespaces"}}
+		scenario.ExtrasOf(&skipped.Scenario).File = c.file
+		scenario.ExtrasOf(&skipped.Scenario).SkippedOn = c.skippedOn
+		res := SuiteResult{Results: []execute.Result{{Verdict: result.Pass}, skipped}}
+		var report strings.Builder
+		spec := SuiteSpec{Lab: "loopback", Report: &report}
+		spec.Out = t.TempDir()
+
+		require.NoError(t, spec.conclude(t.Context(), &res, time.Now()))
+		require.Equal(t, c.want, res.Verdict, name)
+		require.Equal(t, c.want == result.Unknown, strings.Contains(report.String(), "the run cannot pass without b;"), name)
+	}
 }

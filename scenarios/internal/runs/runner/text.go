@@ -148,6 +148,10 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 			fmt.Fprintf(&b, "SKIPPED %s: %s\n", r.Scenario.Name, strings.Join(r.Reasons, "; "))
 		}
 	}
+	if names := spec.skippedFiles(res.Results); len(names) > 0 {
+		b.WriteString(wording.Fold("note: ", fmt.Sprintf("the run cannot pass without %s; if a scenario may be skipped on this lab, give it expect: {skipped-on: [%s]}",
+			wording.List(names), spec.labKind())))
+	}
 	for _, v := range []result.Verdict{result.Violation, result.Unknown, result.Infra} {
 		for _, r := range res.Results {
 			if r.Verdict == v {
