@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
@@ -24,7 +25,15 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 		return
 	}
 	facts := ev.runFacts()
-	found := ev.explainHosts(ctx, rules.WithoutIdleRisks(ev.diagnoses(ctx), facts))
+	if stranded := ev.strandedServices(); len(stranded) > 0 && !facts.ClientsFailed {
+		facts.ClientsFailed = true // what status says about those clients follows from it
+		for _, cause := range wording.FoldHosts(stranded) {
+			ev.blameCause(result.ClientsCheck, cause)
+		}
+	}
+	found := rules.WithoutIdleRisks(ev.diagnoses(ctx), facts)
+	ev.explainWrongMember(found, facts)
+	found = ev.explainHosts(ctx, found)
 	for _, d := range found {
 		ev.noteWhenBroken(ctx, d)
 	}
@@ -40,6 +49,38 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 		ev.blameCause(result.ClientsCheck, cause)
 		ev.noteMoment(result.ClientsCheck, since)
 	}
+}
+
+// explainWrongMember applies rules.WrongMember.
+func (ev *Evidence) explainWrongMember(found []sop.Diagnosis, facts rules.RunFacts) {
+	r := rules.Rebuild{Scripts: ev.Quorum.Scripts, Found: found, Damaged: slices.Concat(facts.FaultedHosts, ev.Damage.broken)}
+	if ev.Disaster != nil {
+		r.Damaged = append(r.Damaged, ev.Disaster.Destroyed...)
+	}
+	for _, m := range ev.Quorum.monitors {
+		r.Memberships = m.Memberships // between two monitors, a procedure was in control
+		if cause, at := rules.WrongMember(r); cause != "" {
+			ev.blameCause(result.WrongMemberCheck, cause)
+			ev.noteMoment(result.WrongMemberCheck, at)
+			return
+		}
+	}
+}
+
+// strandedServices explains why PostgreSQL has failed, if the file of a Patroni or a vip-manager has lost its
+// last member. While PostgreSQL works, such a file is only a warning.
+func (ev *Evidence) strandedServices() (causes []wording.HostText) {
+	before, after := ev.Changes.before, ev.Changes.after
+	hasFailed := result.CheckFailed(ev.Summary, rules.PostgresRecoversCheck) || result.CheckFailed(ev.Summary, rules.VIPFollowsCheck)
+	if !hasFailed || before == nil || after == nil {
+		return nil
+	}
+	for _, f := range changes.StrandedServices(before.State, after.State) {
+		text := fmt.Sprintf("the client of %s on %s cannot find etcd: its file lists no member, only %s",
+			f.Path, f.Host, strings.Join(after.Endpoints[f], ", "))
+		causes = append(causes, wording.HostText{Host: f.Host, Text: text})
+	}
+	return causes
 }
 
 // runFacts returns what the lab knows about the run, and status does not.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/sop"
@@ -127,6 +128,59 @@ func TestWhichCauseComesFirst(t *testing.T) {
 	row("no member listens where it should", "* | * | status: * [inventory-urls-wrong]", wrongURLs, failed(ClientURLCheck))
 	row("only the inventory is outdated", alone, wrongURLs)
 	row("the script has moved the members", "* | client-urls-work: failed", wrongURLs, failed(ClientURLCheck), otherPort)
+}
+
+func TestWrongMemberIsTheFirstCause(t *testing.T) {
+	const onlyStatus = "status: on A [member-wiped] | the script failed"
+	votersAre := func(lists ...[]string) edit {
+		return func(l *lab) {
+			monitored(l)
+			observed := l.ev.Quorum.Monitor()
+			l.ev.Quorum.StopMonitor()
+			observed.Memberships = nil
+			for _, voters := range lists {
+				observed.Memberships = append(observed.Memberships, quorum.Membership{At: time.Now(), Voters: voters})
+			}
+		}
+	}
+	connectsTo := func(name string) edit {
+		return func(l *lab) { l.ev.Quorum.Scripts[0].Calls = []quorum.Call{{Line: "ssh", Host: name}} }
+	}
+	faultOn := func(name string) edit {
+		return func(l *lab) { l.ev.Collected.Faults = []check.Fault{{Hosts: []string{name}}} }
+	}
+	all := []string{A, B, C}
+	removesC := votersAre(all, []string{A, B})
+	row := rows(t, concludedReasons, scriptBegins, scriptFails, connectsTo(A), statusFinds("member-wiped", A))
+	row("it removes C, and wipes A",
+		"wrong-member: the script removed C from the member list, but it cleared the data of A, which is still a member | "+onlyStatus, removesC)
+	row("it removes nobody", onlyStatus, votersAre(all))
+	row("it has worked on C too", onlyStatus, removesC, connectsTo(C))
+	row("C had crashed", onlyStatus, removesC, faultOn(C))
+	row("a fault may have wiped A", onlyStatus, removesC, faultOn(A))
+	row("it has removed A too, and added it again", onlyStatus, votersAre(all, []string{A, B}, []string{B}, []string{A, B}))
+}
+
+func TestForgottenPatroniIsTheFirstCause(t *testing.T) {
+	postgresFails := failed(rules.PostgresRecoversCheck)
+	movesAway := both(added(D), joined(D), removed(C))
+	row := rows(t, func(l *lab) string {
+		l.ev.ListChanges(l.ctx)
+		return concludedReasons(l)
+	}, patroniOn(A, C), scriptBegins)
+	row("its only member is gone",
+		"clients: the client of * on A cannot find etcd: its file lists no member, only *C:2379 | postgres-recovers: failed",
+		movesAway, postgresFails, statusFinds("patroni-without-etcd", A))
+	row("the script has updated its file", "postgres-recovers: failed", movesAway, patroniOn(A, C, D), postgresFails)
+	row("PostgreSQL works", "voters: failed", movesAway, failed("voters"))
+	row("the check of its file has said why", "clients: failed | postgres-recovers: failed", movesAway, postgresFails, failed(result.ClientsCheck))
+}
+
+// concludedReasons is diagnosedReasons in the order in which the user sees them.
+func concludedReasons(l *lab) string {
+	l.ev.Diagnose(l.ctx)
+	result.Conclude(l.ev.Summary)
+	return strings.Join(l.ev.Summary.Reasons, " | ")
 }
 
 func TestCauseIsSaidOnce(t *testing.T) {

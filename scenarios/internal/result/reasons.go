@@ -10,9 +10,10 @@ import (
 
 // The names under which a summary has the causes of a violation. Only the last is also a check.
 const (
-	LogsCheck      = "logs"    // why etcd does not start or join on a host, from the logs of all hosts
-	DiagnosisCheck = "status"  // what status found
-	ClientsCheck   = "clients" // why etcd rejects the clients, from their files or their errors
+	WrongMemberCheck = "wrong-member" // a script has removed one member, and the data of another
+	LogsCheck        = "logs"         // why etcd does not start or join on a host, from the logs of all hosts
+	DiagnosisCheck   = "status"       // what status found
+	ClientsCheck     = "clients"      // why etcd rejects the clients, from their files or their errors
 )
 
 // RerunWarning names the warning that a command which has stopped cannot be run again.
@@ -21,7 +22,7 @@ const RerunWarning = "can-run-again"
 // causeRank orders checkers from that of the most specific cause, 0, to those that may find consequences.
 func causeRank(checker string) int {
 	causes := []string{
-		LogsCheck, DiagnosisCheck, ClientsCheck, OneClusterCheck, BackupCheck, RestartCheck, WritesCheck, ClientURLCheck,
+		WrongMemberCheck, LogsCheck, DiagnosisCheck, ClientsCheck, OneClusterCheck, BackupCheck, RestartCheck, WritesCheck, ClientURLCheck,
 		QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name,
 	}
 	if i := slices.Index(causes, checker); i >= 0 {

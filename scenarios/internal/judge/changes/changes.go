@@ -391,6 +391,18 @@ func (c *comparison) endpoints() {
 	}
 }
 
+// StrandedServices returns the files of the services whose endpoints included a member before, and include none now.
+func StrandedServices(before, after State) (files []File) {
+	listsMember := func(s State, f File) bool { return len(unserved(s.Endpoints[f], s.Served)) < len(s.Endpoints[f]) }
+	for _, f := range sortedFiles(after.Endpoints) {
+		hasList := slices.Contains(after.OfServices, f) && len(after.Endpoints[f]) > 0
+		if hasList && len(after.Members) > 0 && listsMember(before, f) && !listsMember(after, f) {
+			files = append(files, f)
+		}
+	}
+	return files
+}
+
 func (c *comparison) units() {
 	if c.after.Members == nil {
 		return

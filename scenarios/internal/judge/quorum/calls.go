@@ -150,6 +150,7 @@ func (all Scripts) ExplainStops(observed []Stop) []Stop {
 	for i := range stops {
 		stop := &stops[i]
 		n, s := all.at(stop.From)
+		stop.ScriptBegan = s.Began
 		if stop.Reason == NeverStarted {
 			stop.Checked = s.lastChance(s.find(Span{stop.From, stop.From}, matching(addsVoter), anyChange))
 			continue

@@ -16,6 +16,9 @@ type event struct {
 func cause(states []state) string {
 	var events []event
 	var named []string
+	if first := states[0]; !first.byMembership() && len(first.givenUp) > 0 {
+		events = append(events, event{first.givenUp, "was removed"})
+	}
 	for i, s := range states {
 		for _, d := range slices.SortedStableFunc(slices.Values(s.down), func(a, b downtime) int { return a.began().Compare(b.began()) }) {
 			if slices.Contains(named, d.Host) || s.neverStarted(d.Host) && d.Reason != NeverStarted {

@@ -114,7 +114,7 @@ func (s state) excuse() Excuse {
 		return FaultsAlone
 	case last.fault != nil:
 		return PlannedWork
-	case len(s.Voters) < 3:
+	case len(s.Voters) < LeastWithASpareVote && len(s.givenUp) == 0:
 		return FewVoters
 	}
 	seen := func(d downtime) bool { return byCommand(d) || !later(d.From, d.fault.Visible).After(checked) }

@@ -33,6 +33,13 @@ func reboot(host string, from, to float64) Stop {
 	return s
 }
 
+// byScript is a stop by a script that began at some time.
+func byScript(began float64, host string, from, to float64) Stop {
+	s := stop(host, from, to, Stopped)
+	s.ScriptBegan = at(began)
+	return s
+}
+
 func crash(hosts string, from, to float64) Fault {
 	return Fault{Span: span(from, to), Hosts: strings.Split(hosts, ""), Verb: "crashed", Effect: Halts}
 }
@@ -93,6 +100,18 @@ func TestOutages(t *testing.T) {
 		"it is never started again": {Timeline{Memberships: three, Served: servedExcept(10, 99),
 			Stops: stops{{Span: Span{From: at(9)}, Host: "A"}, {Span: Span{From: at(10)}, Host: "B"}}},
 			"10-60: A and B were stopped", ""},
+		"a script removes a voter, and stops another": {Timeline{Memberships: members{voters(0, "ABC"), voters(5, "AB")}, Served: servedExcept(10, 15),
+			Stops: stops{byScript(1, "C", 5, 60), byScript(1, "B", 10, 14)}},
+			"10-15: C was removed, then B was stopped", ""},
+		"a script removes two voters, and stops the last": {Timeline{Memberships: members{voters(0, "ABC"), voters(3, "AB"), voters(5, "A")}, Served: servedExcept(10, 15),
+			Stops: stops{byScript(1, "A", 10, 14)}},
+			"10-15: B and C were removed, then A was stopped", ""},
+		"a script gives up the third voter that it has added": {Timeline{Memberships: members{voters(0, "AB"), voters(3, "ABC"), voters(5, "BC")}, Served: servedExcept(10, 15),
+			Stops: stops{byScript(1, "B", 10, 14)}},
+			"10-15: A was removed, then B was stopped", ""},
+		"a script replaces a voter, and stops two": {Timeline{Memberships: members{voters(0, "ABC"), voters(3, "AB"), voters(5, "ABD")}, Served: servedExcept(10, 15),
+			Stops: stops{byScript(1, "A", 9, 14), byScript(1, "B", 10, 14)}},
+			"10-15: A and B were stopped", ""},
 		"a slow link excuses nothing": {Timeline{Memberships: three, Served: servedExcept(10, 15),
 			Faults: faults{{Span: span(0, 60), Hosts: []string{"A", "B"}}}, Stops: stops{stop("A", 9, 14, Stopped), stop("B", 10, 14, Stopped)}},
 			"10-15: A and B were stopped", ""},
@@ -136,6 +155,15 @@ func TestOutages(t *testing.T) {
 			"10-13: B was stopped, then A crashed", PlannedWork},
 		"a restart of one of two": {Timeline{Memberships: members{voters(0, "AB")}, Served: servedExcept(10, 13), Stops: stops{stop("B", 10, 12, Stopped)}},
 			"10-13: B was stopped", FewVoters},
+		"a script finds two voters": {Timeline{Memberships: members{voters(0, "ABC"), voters(5, "AB")}, Served: servedExcept(10, 13),
+			Stops: stops{byScript(7, "B", 10, 12)}},
+			"10-13: B was stopped", FewVoters},
+		"a procedure restarts one of the two that are left": {Timeline{Memberships: members{voters(0, "ABC"), voters(5, "AB")}, Served: servedExcept(10, 13),
+			Stops: stops{stop("B", 10, 12, Stopped)}},
+			"10-13: B was stopped", FewVoters},
+		"a member exits before its removal is seen": {Timeline{Memberships: members{voters(0, "ABC"), voters(5, "AB"), voters(10.5, "A")}, Served: servedExcept(10, 12),
+			Stops: stops{byScript(1, "B", 10, 60)}},
+			"10-12: B was stopped", FewVoters},
 		"a restore without clients": {Timeline{Memberships: three, Stops: stops{stop("A", 9, 14, Rebuilt), stop("B", 10, 14, Rebuilt)}},
 			"10-14: A and B were stopped", WholeCluster},
 

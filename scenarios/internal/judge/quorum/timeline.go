@@ -50,6 +50,8 @@ type Stop struct {
 	// Answered is when the member last answered before it. Zero means From.
 	Answered time.Time
 	Moment   int // that of the script's call that has caused it; 0 if none is known
+	// ScriptBegan is the start of the script that was in control. It is zero for a procedure.
+	ScriptBegan time.Time
 }
 
 // A Reason says why a member was not running.
@@ -129,6 +131,9 @@ type state struct {
 	Membership
 	previous []string // the voters of the membership before
 	down     []downtime
+	// givenUp are the voters that a script had removed when it stopped the last member that is down.
+	// See Timeline.givenUpBefore.
+	givenUp []string
 }
 
 // states divides the timeline at each change.
@@ -156,9 +161,40 @@ func (t Timeline) states() (all []state) {
 				s.down = append(s.down, d)
 			}
 		}
+		if len(s.down) > 0 {
+			s.givenUp = t.givenUpBefore(s.down[len(s.down)-1].Stop)
+		}
 		all = append(all, s)
 	}
 	return all
+}
+
+// LeastWithASpareVote is the smallest number of voters of which one can be stopped.
+const LeastWithASpareVote = 3
+
+// givenUpBefore returns the voters whose removal by a script has left no spare vote for a stop by the same
+// script. There are none for a member that leaves while it is down: it has exited because of its removal.
+func (t Timeline) givenUpBefore(stop Stop) []string {
+	if stop.ScriptBegan.IsZero() {
+		return nil
+	}
+	var enough, now []string // the script's last voters with a spare vote, and those at the stop
+	for _, m := range t.Memberships {
+		if m.At.After(stop.From) {
+			if stop.contains(m.At) && !slices.Contains(m.Voters, stop.Host) {
+				return nil
+			}
+			continue
+		}
+		if m.At.After(stop.ScriptBegan) && len(now) >= LeastWithASpareVote {
+			enough = now
+		}
+		now = m.Voters
+	}
+	if len(now) >= LeastWithASpareVote {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(enough), func(host string) bool { return slices.Contains(now, host) })
 }
 
 // lost reports whether the voters lack a majority, counting only some of the downtimes.

@@ -80,7 +80,6 @@ func (d Disaster) WithFirstWrite(h *workload.History, began time.Time) (_ Disast
 // excuse excuses the outage that the script found, and those that it cannot avoid while it lets a single
 // member grow into a cluster again.
 func (d Disaster) excuse(o quorum.Outage, memberships []quorum.Membership) quorum.Outage {
-	const leastWithASpareVote = 3
 	precedesRecovery := d.Served.IsZero() || o.From.Before(d.Served)
 	switch {
 	case precedesRecovery:
@@ -89,10 +88,17 @@ func (d Disaster) excuse(o quorum.Outage, memberships []quorum.Membership) quoru
 		if wasFound && !d.KeepsLoad { // no history says when it began
 			o.From = d.Found
 		}
-	case votersAt(o.From, memberships) < leastWithASpareVote:
+	case votersAt(o.From, memberships) < quorum.LeastWithASpareVote && !d.hasGrownBy(o.From, memberships):
 		o.Excuse = quorum.FewVoters
 	}
 	return o
+}
+
+// hasGrownBy reports whether the recovered cluster has got a spare vote before a time.
+func (d Disaster) hasGrownBy(t time.Time, memberships []quorum.Membership) bool {
+	return slices.ContainsFunc(memberships, func(m quorum.Membership) bool {
+		return m.At.After(d.Served) && m.At.Before(t) && len(m.Voters) >= quorum.LeastWithASpareVote
+	})
 }
 
 func votersAt(t time.Time, memberships []quorum.Membership) (voters int) {

@@ -71,11 +71,12 @@ func TestRestoredCopy(t *testing.T) {
 
 func TestScriptAnswersForOutagesAfterTheRecovery(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
-	outages := []quorum.Outage{{Span: quorum.Span{From: at(1)}}, {Span: quorum.Span{From: at(20)}}, {Span: quorum.Span{From: at(40)}}}
+	outages := []quorum.Outage{{Span: quorum.Span{From: at(1)}}, {Span: quorum.Span{From: at(20)}}, {Span: quorum.Span{From: at(40)}}, {Span: quorum.Span{From: at(60)}}}
 	memberships := []quorum.Membership{
 		{At: at(0), Voters: []string{"A", "B", "C"}},
 		{At: at(20), Voters: []string{"A", "B"}},
 		{At: at(30), Voters: []string{"A", "B", "C"}},
+		{At: at(50), Voters: []string{"A", "B"}},
 	}
 	for i, o := range outages {
 		outages[i] = Disaster{Served: at(10)}.excuse(o, memberships)
@@ -83,6 +84,7 @@ func TestScriptAnswersForOutagesAfterTheRecovery(t *testing.T) {
 	require.Equal(t, quorum.Disaster, outages[0].Excuse)
 	require.Equal(t, quorum.FewVoters, outages[1].Excuse)
 	require.Empty(t, outages[2].Excuse)
+	require.Empty(t, outages[3].Excuse, "the script has given up the third voter again")
 }
 
 func TestFirstExitAfterTheScriptBegan(t *testing.T) {
