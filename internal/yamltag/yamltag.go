@@ -52,14 +52,13 @@ var (
 	// loneTag matches a ! that stands alone. anchorBeforeLoneTag matches one after an anchor.
 	loneTag             = regexp.MustCompile(`^!(?:<!>)?(?:[\s,\]}]|$)`)
 	anchorBeforeLoneTag = regexp.MustCompile(`^&[\w-]+\s+!(?:<!>)?(?:[\s,\]}]|$)`)
-
-	lineBreaks = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u0085", "\n", "\u2028", "\n", "\u2029", "\n")
 )
 
 // loneTags returns the positions at which a node, if one begins there, has a lone ! as its tag.
 // The parser keeps no trace of that tag in the node.
 func loneTags(content []byte) map[position]bool {
 	found := map[position]bool{}
+	lineBreaks := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u0085", "\n", "\u2028", "\n", "\u2029", "\n")
 	text := lineBreaks.Replace(decoded(content))
 	at := position{line: 1, column: 1}
 	for i, r := range text {
