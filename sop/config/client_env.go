@@ -57,9 +57,10 @@ func (c ClientEnv) Render() []byte {
 }
 
 var (
-	harmless  = regexp.MustCompile(`^[A-Za-z0-9_/.:@%+,=-]+$`)
-	shellPath = regexp.MustCompile(`^/[A-Za-z0-9_/.@+-]+$`)
-	userName  = regexp.MustCompile(`^[a-z_][a-z0-9_-]*$`)
+	harmless     = regexp.MustCompile(`^[A-Za-z0-9_/.:@%+,=-]+$`)
+	plainPath    = regexp.MustCompile(`^/[A-Za-z0-9_/.@+-]+$`)
+	quotablePath = regexp.MustCompile(`^/\P{Cc}+$`)
+	userName     = regexp.MustCompile(`^[a-z_][a-z0-9_-]*$`)
 )
 
 // shellWord quotes a value as one shell word.
@@ -85,10 +86,13 @@ func (c ClientEnv) Check() error {
 			return fmt.Errorf("client environment: endpoint %q needs https://, or etcdctl would not use TLS", s)
 		}
 	}
-	for _, v := range []struct{ name, path string }{{envCA, c.CAFile}, {envCert, c.CertFile}, {envKey, c.KeyFile}, {envUser, c.UserFile}} {
-		if v.path != "" && !shellPath.MatchString(v.path) {
-			return fmt.Errorf("client environment: %s: %q is not an absolute path of letters, digits and ._-+@", v.name, v.path)
+	for _, v := range []struct{ name, path string }{{envCA, c.CAFile}, {envCert, c.CertFile}, {envKey, c.KeyFile}} {
+		if v.path != "" && !quotablePath.MatchString(v.path) {
+			return fmt.Errorf("client environment: %s: %q is not an absolute path without control characters", v.name, v.path)
 		}
+	}
+	if c.UserFile != "" && !plainPath.MatchString(c.UserFile) { // ParseClientEnv could not read any other
+		return fmt.Errorf("client environment: %s: %q is not an absolute path of letters, digits and ._-+@", envUser, c.UserFile)
 	}
 	for _, name := range c.Admins {
 		if !userName.MatchString(name) {

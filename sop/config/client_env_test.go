@@ -102,9 +102,14 @@ func TestClientEnvCheckRefuses(t *testing.T) {
 	_, err = EditClientEnv(stockEnv().Render(), []string{"https://a:1", "https://a:1"})
 	require.ErrorContains(t, err, "twice")
 
+	for _, path := range []string{"etc/key", "/etc/a\nb", "/etc/a\x00"} {
+		c := stockEnv()
+		c.KeyFile = path
+		require.ErrorContains(t, c.Check(), "ETCDCTL_KEY", "%q", path)
+	}
 	c := stockEnv()
-	c.KeyFile = "/etc/$(id)"
-	require.ErrorContains(t, c.Check(), "ETCDCTL_KEY")
+	c.UserFile = "/etc/$(id)"
+	require.ErrorContains(t, c.Check(), "ETCDCTL_USER")
 	c = stockEnv()
 	c.Admins = []string{"x)"}
 	require.ErrorContains(t, c.Check(), "not a valid user name")
@@ -154,6 +159,20 @@ func TestShellsReadClientEnv(t *testing.T) {
 		out := sh(t, shell, stock.Render(), ". FILE; alias e; alias em")
 		require.Regexp(t, `\be='?etcdctl'?\n`, out) // zsh prints it without quotes
 		require.Contains(t, out, "em='etcdctl member'")
+	}
+}
+
+func TestClientEnvWorksInAnyDirectory(t *testing.T) {
+	for _, dir := range []string{"/my site", "/数据库", `/it's "$(id)" \ !*;`} {
+		c := stockEnv()
+		c.CAFile = dir + "/ca.crt"
+		require.NoError(t, c.Check())
+		for _, shell := range shells(t) {
+			require.Equal(t, c.CAFile, sh(t, shell, c.Render(), `eval "$(cat FILE)"; printf %s "$ETCDCTL_CACERT"`), shell)
+		}
+		read, err := ParseClientEnv(c.Render())
+		require.NoError(t, err)
+		require.Equal(t, c.CAFile, read.CAFile)
 	}
 }
 
