@@ -24,17 +24,24 @@ func OwnClusterIDs(v view.View) []uint64 {
 }
 
 // UntouchedSince reports whether the inventory's hosts have member data, none of which was
-// written after t. The time t is by the admin host's clock.
+// written after t. The time t is by the admin host's clock. Data that could not be read may have
+// been written. Only a host that is down is left out: a rescue has given up its data.
 func UntouchedSince(v view.View, t time.Time) bool {
 	found := false
 	for _, h := range v.Wanted.Hosts {
-		hv, _ := v.Host(h.Name)
-		for _, d := range view.DataDirs(h) {
-			written := hv.Facts.Dirs[d].Changed
-			if written.After(t.Add(hv.Skew)) {
+		hv, isInspected := v.Host(h.Name)
+		if !isInspected {
+			return false
+		}
+		if !hv.Reachable() && (view.RefusesAccess(hv) || view.ReportOn(v, h.Name).Answers()) {
+			return false
+		}
+		for _, path := range view.DataDirs(h) {
+			d := hv.Facts.Dirs[path]
+			if d.Problem != "" || d.Changed.After(t.Add(hv.Skew)) {
 				return false
 			}
-			found = found || !written.IsZero()
+			found = found || !d.Changed.IsZero()
 		}
 	}
 	return found
