@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
 const (
@@ -83,6 +85,16 @@ func (a *attempt) usable() bool {
 	return a != nil && (!a.over() || a.err == nil && a.master.alive())
 }
 
+// wasRejected reports whether sshd has rejected the login. It is not tried again, because sshd 9.8 and later
+// blocks the admin host's address after a few rejections, for every user.
+func (a *attempt) wasRejected() bool {
+	if a == nil || !a.over() {
+		return false
+	}
+	u, isUnreachable := errors.AsType[*Unreachable](a.err)
+	return isUnreachable && textfmt.ContainsAny(u.Said, "Permission denied (", "Too many authentication failures")
+}
+
 // tried reports whether the latest connection attempt has succeeded or failed.
 func (l *link) tried() bool {
 	l.mu.Lock()
@@ -95,7 +107,7 @@ func (l *link) tried() bool {
 func (l *link) connect(ctx context.Context) (*attempt, error) {
 	l.mu.Lock()
 	a := l.attempt
-	if !a.usable() {
+	if !a.usable() && !a.wasRejected() {
 		l.tries++
 		// Each attempt uses a new socket name, because a stale socket would block it.
 		a = &attempt{done: make(chan struct{}), socket: fmt.Sprintf("%s.%d", l.socket, l.tries)}

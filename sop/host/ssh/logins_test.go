@@ -77,6 +77,28 @@ func TestWhyALoginHasFailed(t *testing.T) {
 	}
 }
 
+func TestARejectedLoginIsTriedOnce(t *testing.T) {
+	for said, wantTries := range map[string]int{
+		"dba@db: Permission denied (publickey).":                        1,
+		"Received disconnect from db: Too many authentication failures": 1,
+		"Connection refused": 3,
+	} {
+		program := filepath.Join(t.TempDir(), "ssh")
+		script := "#!/bin/sh\necho >> $0.tries\necho '" + said + "' >&2\nexit 255\n"
+		require.NoError(t, os.WriteFile(program, []byte(script), 0o755))
+		client, err := ssh.New(ssh.Config{Program: program})
+		require.NoError(t, err)
+		for range 3 {
+			_, err = client.Host(ssh.Spec{Name: "db", Addr: "127.0.0.1"}).Look(t.Context(), host.Question{})
+			require.ErrorContains(t, err, said)
+		}
+		require.NoError(t, client.Close())
+		tries, err := os.ReadFile(program + ".tries")
+		require.NoError(t, err)
+		require.Len(t, tries, wantTries, said)
+	}
+}
+
 // beginLogins returns connections that sshd has accepted, and that do not log in.
 func (r *rig) beginLogins(n int) (all []net.Conn) {
 	for len(all) < n {
