@@ -43,19 +43,19 @@ const (
 type controlLayout struct {
 	redo             int // the timeline of the checkpoint follows it
 	redoTime         int // zero if it is not known
-	recoveryTimeline int // zero if it is not known; the replayed position precedes it
+	recoveryTimeline int // the replayed position precedes it
 }
 
-func layoutOf(version uint32) controlLayout {
-	switch {
-	case version < 1100:
-		return controlLayout{redo: 48, recoveryTimeline: 144}
-	case version < 1200:
-		return controlLayout{redo: 40, recoveryTimeline: 136}
-	case version <= 1800:
-		return controlLayout{redo: 40, redoTime: 104, recoveryTimeline: 144}
-	}
-	return controlLayout{redo: 40}
+// controlLayouts are keyed by PG_CONTROL_VERSION. Any other version may have moved any field.
+var controlLayouts = map[uint32]controlLayout{
+	960:  {redo: 48, recoveryTimeline: 144},
+	1002: {redo: 48, recoveryTimeline: 144},
+	1100: {redo: 40, recoveryTimeline: 136},
+	1201: {redo: 40, redoTime: 104, recoveryTimeline: 144},
+	1300: {redo: 40, redoTime: 104, recoveryTimeline: 144}, // PostgreSQL 13 to 16
+	1700: {redo: 40, redoTime: 104, recoveryTimeline: 144},
+	1800: {redo: 40, redoTime: 104, recoveryTimeline: 144},
+	1905: {redo: 40, redoTime: 112, recoveryTimeline: 152},
 }
 
 // ParseControl parses the control file of a little-endian machine.
@@ -64,7 +64,11 @@ func ParseControl(file []byte) (Control, error) {
 		return Control{}, errors.New("its checksum is wrong")
 	}
 	order := binary.LittleEndian
-	layout := layoutOf(order.Uint32(file[8:]))
+	version := order.Uint32(file[8:])
+	layout, isKnown := controlLayouts[version]
+	if !isKnown {
+		return Control{}, fmt.Errorf("etcdrill does not know the layout of its version, %d", version)
+	}
 	state := order.Uint32(file[16:])
 	timeAt := func(offset int) time.Time { return time.Unix(int64(order.Uint64(file[offset:])), 0) }
 	c := Control{
@@ -78,11 +82,9 @@ func ParseControl(file []byte) (Control, error) {
 	if layout.redoTime != 0 {
 		c.RedoTime = timeAt(layout.redoTime)
 	}
-	if at := layout.recoveryTimeline; at != 0 {
-		// After a promotion, only this field has the new timeline until the next checkpoint.
-		c.Timeline = max(c.Timeline, int(order.Uint32(file[at:])))
-		c.Replayed = LSN(order.Uint64(file[at-8:]))
-	}
+	// After a promotion, only this field has the new timeline until the next checkpoint.
+	c.Timeline = max(c.Timeline, int(order.Uint32(file[layout.recoveryTimeline:])))
+	c.Replayed = LSN(order.Uint64(file[layout.recoveryTimeline-8:]))
 	return c, nil
 }
 

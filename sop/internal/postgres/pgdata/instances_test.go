@@ -28,6 +28,28 @@ func controlFile(state uint32) string {
 	return string(binary.LittleEndian.AppendUint32(file, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli))))
 }
 
+// The offsets are those that a C compiler gives for pg_control.h of PostgreSQL 19rc1.
+func TestControlFileOfANewerPostgres(t *testing.T) {
+	parse := func(version uint32) (pgdata.Control, error) {
+		order, file := binary.LittleEndian, make([]byte, 308)
+		order.PutUint32(file[8:], version)
+		order.PutUint64(file[112:], 1_800_000_000)
+		order.PutUint64(file[144:], 3*segment)
+		order.PutUint32(file[152:], 7)
+		return pgdata.ParseControl(order.AppendUint32(file, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli))))
+	}
+	c, err := parse(1905)
+	require.NoError(t, err)
+	require.Equal(t, 7, c.Timeline)
+	require.Equal(t, pgdata.LSN(3*segment), c.Replayed)
+	require.Equal(t, int64(1_800_000_000), c.RedoTime.Unix())
+
+	for _, unknown := range []uint32{1500, 1901, 2000} {
+		_, err = parse(unknown)
+		require.ErrorContains(t, err, "does not know the layout")
+	}
+}
+
 func TestWhichStatesAreAStandbys(t *testing.T) {
 	row := viewtest.RowsOf(t, func(state uint32) bool {
 		c, err := pgdata.ParseControl([]byte(controlFile(state)))
