@@ -84,13 +84,14 @@ func TestParseCluster(t *testing.T) {
 func TestParseDynamic(t *testing.T) {
 	for body, want := range map[string]Dynamic{
 		`{"ttl": 60, "loop_wait": 5, "retry_timeout": 10, "postgresql": {"use_slots": true}}`: {TTL: time.Minute, LoopWait: 5 * time.Second},
-		`{"loop_wait": 20}`: {TTL: 30 * time.Second, LoopWait: 20 * time.Second},
+		`{"ttl": "60", "loop_wait": "5"}`: {TTL: time.Minute, LoopWait: 5 * time.Second},
+		`{"loop_wait": 20}`:               {TTL: 30 * time.Second, LoopWait: 20 * time.Second},
 	} {
 		got, err := ParseDynamic([]byte(body))
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
-	for _, body := range []string{``, `{"ttl": "30"}`, `{"ttl": 0}`, `{"loop_wait": -1}`, `{"ttl": 1e300}`} {
+	for _, body := range []string{``, `{"ttl": "long"}`, `{"ttl": 0}`, `{"loop_wait": -1}`, `{"ttl": 1e300}`} {
 		_, err := ParseDynamic([]byte(body))
 		require.ErrorIs(t, err, ErrReply, body)
 	}

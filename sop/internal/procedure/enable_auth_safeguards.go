@@ -77,7 +77,7 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 	case runs && !step.CanLoadLogin(v, c):
 		refusal.Found += ", and etcdrill cannot make this client load them: it reloads or restarts only one " +
 			c.Client.Kind.Title() + " on a host, and needs a unit for that. Patroni must be that unit's " +
-			"main process, and the unit must have ExecReload=/bin/kill -s HUP $MAINPID"
+			"main process, and the unit must have Type=notify-reload or ExecReload=/bin/kill -s HUP $MAINPID"
 	case plan.InventoryPassword(v, c.Host) == "":
 		refusal.Found += ", and " + varname.ClientPassword + " is not set for this host, or cannot be resolved"
 		refusal.Hint = advice.Say("choose a password for each PostgreSQL cluster, and set it as " +

@@ -75,6 +75,8 @@ func TestMayReloadNeedsACommandAndTheMainProcess(t *testing.T) {
 		"below a script":     {reload, []host.Process{{PID: 11, Unit: c.Unit}, {PID: 12}}, false},
 		"another unit's":     {reload, []host.Process{{PID: 11, Unit: "other.service"}}, true},
 		"no $MAINPID":        {"[Service]\nExecReload=/bin/kill -s HUP \n", nil, false},
+		"Type=notify-reload": {"[Service]\nType=notify-reload\n", nil, true},
+		"a later Type=":      {"[Service]\nType=notify-reload\nType=simple\n", nil, false},
 		"a later reset":      {reload + "ExecReload=\n", nil, false},
 		"a comment":          {"[Service]\n#ExecReload=/bin/kill -s HUP $MAINPID\n", nil, false},
 		"an empty directive": {"[Service]\nExecReload=\nUser=postgres\n", nil, false},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 )
 
 // A ReloadLine is an ExecReload= in a file of a client's unit.
@@ -58,7 +59,12 @@ func (c Client) MayReload(facts host.Facts) bool {
 	isUnread := func(file string) bool { return facts.Files[file].Content == nil }
 	files := c.UnitFiles(facts)
 	isUnknown := len(files) == 0 || slices.ContainsFunc(files, isUnread)
-	return isUnknown || slices.ContainsFunc(c.ReloadLines(facts), ReloadLine.mayWork)
+	return isUnknown || c.systemdSendsReload(facts) || slices.ContainsFunc(c.ReloadLines(facts), ReloadLine.mayWork)
+}
+
+// systemdSendsReload reports whether systemd signals the main process by itself, so that no ExecReload is needed.
+func (c Client) systemdSendsReload(facts host.Facts) bool {
+	return member.DirectivesIn(c.UnitFiles(facts), facts, strings.Clone).Last("Type").Value == "notify-reload"
 }
 
 // ReloadSignalsScript reports whether a reload may signal a main process that is not the client. SIGHUP would

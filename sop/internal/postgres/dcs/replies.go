@@ -137,25 +137,26 @@ const (
 // ParseDynamic parses the response to GET /config.
 func ParseDynamic(body []byte) (Dynamic, error) {
 	var r struct {
-		TTL      *float64 `json:"ttl"`
-		LoopWait *float64 `json:"loop_wait"`
+		TTL      json.Number `json:"ttl"` // Patroni also takes a number in quotes
+		LoopWait json.Number `json:"loop_wait"`
 	}
 	if err := json.Unmarshal(body, &r); err != nil {
 		return Dynamic{}, fmt.Errorf("%w: %w", ErrReply, err)
 	}
 	d := Dynamic{TTL: DefaultTTL, LoopWait: DefaultLoopWait}
 	for _, f := range []struct {
-		seconds *float64
-		into    *time.Duration
+		number json.Number
+		into   *time.Duration
 	}{{r.TTL, &d.TTL}, {r.LoopWait, &d.LoopWait}} {
 		const most = 24 * 60 * 60
-		if f.seconds == nil {
+		if f.number == "" {
 			continue
 		}
-		if *f.seconds <= 0 || *f.seconds > most {
-			return Dynamic{}, fmt.Errorf("%w: %v seconds", ErrReply, *f.seconds)
+		seconds, err := f.number.Float64()
+		if err != nil || seconds <= 0 || seconds > most {
+			return Dynamic{}, fmt.Errorf("%w: %v seconds", ErrReply, f.number)
 		}
-		*f.into = time.Duration(*f.seconds * float64(time.Second))
+		*f.into = time.Duration(seconds * float64(time.Second))
 	}
 	return d, nil
 }
