@@ -60,6 +60,7 @@ type definition struct {
 	burst         int
 	interval      time.Duration
 	wantedBy      []string
+	aliases       []string
 	install       bool // has a non-empty [Install] section
 }
 
@@ -181,7 +182,10 @@ func (d *definition) set(section, key, value string) error {
 		if key == "WantedBy" {
 			d.wantedBy = append(d.wantedBy, strings.Fields(value)...)
 		}
-	case "[Install]Alias", "[Install]Also":
+	case "[Install]Alias":
+		d.install = true
+		d.aliases = append(d.aliases, strings.Fields(value)...)
+	case "[Install]Also":
 		d.install = true
 	case "[Service]Type":
 		d.kind = value
@@ -427,6 +431,20 @@ func (t tree) wantedBy(counts func(target string) bool) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// checkAliases fails as systemctl enable does if another enabled unit has one of a unit's aliases.
+func (t tree) checkAliases(name string, d *definition) error {
+	for _, enabled := range t.enabledUnits() {
+		other := t.definition(enabled)
+		for _, alias := range d.aliases {
+			if enabled != name && slices.Contains(other.aliases, alias) {
+				return saidf("Failed to enable unit: File %s already exists and is a symlink to %s.",
+					path.Join(unitDir, alias), other.path)
+			}
+		}
+	}
+	return nil
 }
 
 // enabled returns the state of a unit file, as systemctl is-enabled does.

@@ -269,6 +269,9 @@ func (m *Machine) unitFile(verb host.Verb, name string) error {
 		case "masked":
 			return saidf("Failed to enable unit: Unit file %s is masked.", def.path)
 		}
+		if err := m.root.checkAliases(name, def); err != nil {
+			return err
+		}
 		for _, target := range def.wantedBy {
 			wants := m.root.path(path.Join(etc, target+".wants"))
 			if err := os.MkdirAll(wants, 0o755); err != nil {

@@ -308,6 +308,16 @@ func TestMask(t *testing.T) {
 	require.Equal(t, "/lib/systemd/system/x.service", look(t, m, host.Question{Units: []string{"x.service"}}).Units["x.service"].Path)
 }
 
+func TestAnAliasBelongsToOneUnit(t *testing.T) {
+	m := newMachine(t)
+	for _, unit := range []string{"a.service", "b.service"} {
+		idle(t, m, unit, "[Install]\nAlias=both.service")
+	}
+	do(t, m, systemctl(host.Enable, "a.service"), systemctl(host.Enable, "a.service"))
+	require.ErrorContains(t, m.Do(t.Context(), systemctl(host.Enable, "b.service")), "both.service already exists")
+	do(t, m, systemctl(host.Disable, "a.service"), systemctl(host.Enable, "b.service"))
+}
+
 func TestEnableAndBoot(t *testing.T) {
 	m := newMachine(t)
 	idle(t, m, "x.service", "Type=notify")

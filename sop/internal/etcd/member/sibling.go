@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -134,8 +135,14 @@ func (n *node) templateFor(to *node, models []*node) Template {
 	}
 	t := n.in.Template.rewritten(shared, n.renaming(to), moves)
 	t.Unit.Path = to.in.UnitPath()
+	if to.in.Unit != n.in.Unit || len(to.Reading.OtherMembers) > 0 {
+		t.Unit.Content = aliasLine.ReplaceAll(t.Unit.Content, nil)
+	}
 	return t
 }
+
+// aliasLine matches a second name of a unit. systemd does not enable a copy while the original has that name.
+var aliasLine = regexp.MustCompile(`(?m)^[ \t]*Alias[ \t]*=.*\n?`)
 
 // rewritten applies moves to all paths and lines, and names to those that are not shared:
 // a line that two members have alike is not about either of them.
