@@ -81,7 +81,7 @@ func parse(log string, zone *time.Location) []Line {
 func (p *parser) add(text string, received time.Time) {
 	if message, isSystemd := systemdMessage(text); isSystemd {
 		if cannotExecute.MatchString(message) {
-			p.begin(Line{Text: message, Level: Fatal, At: received}, 0)
+			p.begin(Line{Text: withDirective(message), Level: Fatal, At: received}, 0)
 		}
 		return
 	}

@@ -116,7 +116,7 @@ func TestRunsOfAJournal(t *testing.T) {
 		"Starting Patroni...\nno disk\n" + exit: "no disk",
 		"Starting Patroni...\nERROR: early\n" + start + exit: "ERROR: early",
 		"patroni.service: " + noFile + "\n" + exit:           noFile,
-		"patroni.service: " + noUser + "\n" + start + exit:   noUser,
+		"patroni.service: " + noUser + "\n" + start + exit:   noUser + " (the error is about User= in the unit)",
 	} {
 		require.Equal(t, want, decisiveLine(earlierRun+rest), rest)
 	}

@@ -25,7 +25,10 @@ func (r *run) withMemberLog(ctx context.Context, v view.View, name string, faile
 	if !exits && !health.IsTroubled(view.MemberStateOn(v, name)) {
 		return failed
 	}
-	if lines := r.loggedReasons(ctx, v, name); lines != "" {
+	switch lines := r.loggedReasons(ctx, v, name); {
+	case servicelog.IsOfSystemd(lines):
+		return fmt.Errorf("%w; systemd has logged: %s", failed, lines)
+	case lines != "":
 		return fmt.Errorf("%w; etcd has logged: %s", failed, lines)
 	}
 	if exits {

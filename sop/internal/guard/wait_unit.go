@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -76,6 +77,9 @@ func UnitRunning(name string) plan.Condition {
 func ExitStatusSuffix(u host.Unit) string {
 	if u.Exit == 0 {
 		return ""
+	}
+	if failure, isOfSystemd := servicelog.StartFailureOf(u.Exit); isOfSystemd {
+		return fmt.Sprintf(", exit status %d: systemd cannot apply %s", u.Exit, failure.Directive)
 	}
 	return fmt.Sprintf(", exit status %d", u.Exit)
 }

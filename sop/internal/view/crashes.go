@@ -92,6 +92,9 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 		}
 	}
 	deciding, _ := lastFatalLine(journal) // it has no error
+	if failure, isOfSystemd := servicelog.StartFailureOf(u.Exit); isOfSystemd && looping && failure.Step != "EXEC" {
+		return Crash{CrashOther, deciding.String(), deciding.At} // a denial is then not about a file of etcd
+	}
 	for _, s := range crashSignatures {
 		if textfmt.ContainsAny(strings.ToLower(deciding.Text), s.texts...) {
 			return Crash{s.kind, deciding.String(), deciding.At}

@@ -152,29 +152,13 @@ func (s Service) describeConnections() string {
 		s.ReservedFiles, count[busiest], textfmt.Pluralize(len(callers), "client connection"), busiest)
 }
 
-// startFailures are the exit statuses with which systemd reports that it could not run a program, each
-// with its name and the directive that it is about.
-var startFailures = map[int]struct{ name, directive string }{
-	200: {"CHDIR", "WorkingDirectory="},
-	203: {"EXEC", "ExecStart="},
-	205: {"LIMITS", "the Limit...= directives"},
-	209: {"STDOUT", "StandardOutput="},
-	216: {"GROUP", "Group="},
-	217: {"USER", "User="},
-	222: {"STDERR", "StandardError="},
-	226: {"NAMESPACE", "ReadWritePaths= and the other paths of the sandbox"},
-	233: {"RUNTIME_DIRECTORY", "RuntimeDirectory="},
-	238: {"STATE_DIRECTORY", "StateDirectory="},
-	243: {"CREDENTIALS", "LoadCredential="},
-}
-
 var signalNames = map[int]string{6: " (SIGABRT)", 7: " (SIGBUS)", 9: " (SIGKILL)", 11: " (SIGSEGV)", 15: " (SIGTERM)"}
 
 // ending says how the last run of a unit ended.
 func (s Service) ending() Symptom {
 	exit := s.lastExit()
 	status, result := exit.Status, s.systemdResult(exit)
-	failure, isOfSystemd := startFailures[status]
+	failure, isOfSystemd := servicelog.StartFailureOf(status)
 	switch {
 	case s.state.FailedCommand != "":
 		return Symptom{
@@ -200,9 +184,9 @@ func (s Service) ending() Symptom {
 		}
 	case isOfSystemd:
 		return Symptom{
-			Seen:   fmt.Sprintf("%s has exited with status %d/%s%s", s, status, failure.name, result),
+			Seen:   fmt.Sprintf("%s has exited with status %d/%s%s", s, status, failure.Step, result),
 			Cause:  "systemd cannot run the program as its unit says.",
-			Manual: "Check " + failure.directive + " in the unit and its drop-ins.",
+			Manual: "Check " + failure.Directive + " in the unit and its drop-ins.",
 		}
 	case status == 0:
 		return s.explainedByLog(fmt.Sprintf("%s does not run%s", s, result))
