@@ -88,6 +88,7 @@ type patroniProcess struct {
 	Upstream      string    // the host in its primary_conninfo
 	Unreachable   bool      // for the other hosts
 	Silent        bool      // its REST API does not respond
+	Hangs         bool      // /liveness says that its loop does not run
 	Deaf          bool      // it cannot read its file again
 	Read          string    // the configuration file as last read
 	hup           bool      // a reload is pending for the next loop
@@ -478,6 +479,10 @@ func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 		seesKey := p.Pg.Races && c != nil && c.Keys[p.Pg.key("leader")] != nil
 		if (p.Pg.Leader == "" && !seesKey) || time.Since(p.Seen) > leaderTTL {
 			page.(map[string]any)["cluster_unlocked"] = true
+		}
+	case "/liveness":
+		if p.Hangs {
+			return host.Reply{Status: 503}
 		}
 	case "/cluster":
 		if p.reachesEtcd(m.W) { // it reads etcd for this page

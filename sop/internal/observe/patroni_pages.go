@@ -62,7 +62,7 @@ func (s *Observer) readPagesOn(ctx context.Context, v view.View, h *view.HostVie
 
 // harmlessPages returns the URLs of the pages that are wanted from a host, and that will not wait for etcd.
 // An instance that sees the leader key answers /config from its last read. /cluster makes it read again,
-// which is safe only if its last loop is not overdue.
+// which is safe only if its last loop is not overdue. If it is, /liveness says whether the loop still runs.
 func harmlessPages(v view.View, h view.HostView, isFull bool) (urls []string) {
 	if !isFull && leaderAnswered(v, h.Name) {
 		return nil
@@ -77,10 +77,14 @@ func harmlessPages(v view.View, h view.HostView, isFull bool) (urls []string) {
 		}
 	}
 	for _, i := range view.PatroniInstances(h) {
+		m, err := view.InstanceStatus(v, h, i)
+		if isFull && err == nil && !m.Fresh(h.Facts.Clock, health.LoopWaitOf(v, h, i)+loopSlack) {
+			urls = append(urls, view.InstanceURL(v, h, i, view.LivenessPage))
+		}
 		if !isFull || i.Client == managed.Client {
 			continue
 		}
-		if m, err := view.InstanceStatus(v, h, i); err == nil && health.SeesLeaderKey(h, m) {
+		if err == nil && health.SeesLeaderKey(h, m) {
 			urls = append(urls, view.InstanceURL(v, h, i, "config"))
 		}
 	}

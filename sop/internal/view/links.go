@@ -8,7 +8,7 @@ type PeerLink [2]string
 // isInactive reports whether the member at one end of a link, 0 or 1, says that it is down.
 func (l PeerLink) isInactive(v View, end int) bool {
 	h := v.LookAt(l[end]).extras.ReportedHealth
-	return h != nil && !slices.Contains(h.Peers, v.LookAt(l[1-end]).MemberID)
+	return h != nil && !h.PeersUnknown && !slices.Contains(h.Peers, v.LookAt(l[1-end]).MemberID)
 }
 
 // DialResult returns the error of the TCP connection from one end of a link, if it could be tried.

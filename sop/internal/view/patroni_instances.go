@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -68,6 +69,14 @@ func InstanceStatus(v View, h HostView, i clients.PatroniInstance) (dcs.Report, 
 		return dcs.Report{}, fmt.Errorf("Patroni on %s (%s): the address of its REST API is not known", h.Name, i.Path)
 	}
 	return m, nil
+}
+
+// LivenessPage is the page of Patroni's REST API that says whether its loop runs. It needs no etcd.
+const LivenessPage = "liveness"
+
+// LoopHangs reports whether an instance says that its loop has not run for longer than its ttl allows.
+func LoopHangs(v View, h HostView, i clients.PatroniInstance) bool {
+	return h.Facts.HTTP[InstanceURL(v, h, i, LivenessPage)].Status == http.StatusServiceUnavailable
 }
 
 func statusAt(h HostView, url string) (dcs.Report, error) {

@@ -80,7 +80,7 @@ grpc_server_handled_total{grpc_code="Unavailable",grpc_method="Watch",grpc_type=
 	health, err = m.Health(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, Health{Started: time.Unix(1.7e9, 0), OpenFiles: 30, MaxFiles: 1024, LeaderChanges: 2, FailedProposals: 3,
-		Requests: 100, FailedRequests: 4, RoundTrips: map[uint64]time.Duration{}}, health)
+		Requests: 100, FailedRequests: 4, PeersUnknown: true, RoundTrips: map[uint64]time.Duration{}}, health)
 
 	body = "etcd_debugging_mvcc_watcher_total many\n"
 	_, err = m.Watchers(t.Context())

@@ -43,6 +43,8 @@ type Health struct {
 	Fsync  time.Duration // lower bound for the 99th percentile of its WAL fsyncs
 	Stalls int           // WAL fsyncs since its start that took more than a second
 	Peers  []uint64      // members that it is connected to now
+	// PeersUnknown is set if it has no metric of its peers, as before etcd 3.4. Peers then says nothing.
+	PeersUnknown bool
 	// Commit and RoundTrips are lower bounds for the 99th percentiles of its database commits, and of
 	// its round trips by peer. They are zero until there are enough samples.
 	Commit     time.Duration
@@ -77,7 +79,7 @@ func (h *Health) countRequests(labels string, count float64) {
 
 // Health scrapes the member's metrics once.
 func (m *Conn) Health(ctx context.Context) (Health, error) {
-	var h Health
+	h := Health{PeersUnknown: true}
 	var fsyncs, commits histogram
 	roundTrips := map[string]*histogram{}
 	err := m.metrics(ctx, samples{
@@ -98,6 +100,7 @@ func (m *Conn) Health(ctx context.Context) (Health, error) {
 		"etcd_server_proposals_failed_total":         storeIn(&h.FailedProposals),
 		"grpc_server_handled_total":                  h.countRequests,
 		"etcd_network_active_peers": func(labels string, active float64) {
+			h.PeersUnknown = false
 			if id, err := strconv.ParseUint(label(labels, "Remote"), 16, 64); err == nil && active > 0 {
 				h.Peers = append(h.Peers, id)
 			}

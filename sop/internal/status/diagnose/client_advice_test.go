@@ -90,6 +90,23 @@ func TestCorrectedLoginNeedsAReload(t *testing.T) {
 	})
 }
 
+func TestHungLoopIsNotBlamedOnEtcd(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
+		replica := fake.PgHosts[1]
+		c.loseEtcd(replica)
+		_, text := c.Status(c.Operator())
+		require.Contains(t, text, "cannot use etcd")
+		require.NotContains(t, text, "token", "authentication is off")
+
+		c.World.Machines[replica].Patroni.Hangs = true
+		require.Contains(t, c.diagnosis("patroni-without-etcd", replica).Message, "/liveness answers 503")
+		_, text = c.Status(c.Operator())
+		require.Contains(t, text, "loop hangs")
+		require.NotContains(t, text, "cannot use etcd")
+		require.NotContains(t, text, "old settings")
+	})
+}
+
 func TestRestartOfPatroniProtectsThePrimary(t *testing.T) {
 	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {

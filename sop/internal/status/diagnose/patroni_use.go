@@ -14,6 +14,7 @@ const (
 	UseUnknown     EtcdUse = iota // no Patroni of this etcd was found on the host
 	UseUnanswered                 // Patroni did not report its state
 	UseLost                       // it cannot use etcd
+	UseLoopHangs                  // its loop has stopped running, so it does not try to
 	UseNoKey                      // it has no key in this etcd
 	UseUnconfirmed                // it shows neither that it uses etcd nor that it has lost it
 	UseNotProbed                  // it reports no problem, but no request was made with its settings
@@ -33,6 +34,8 @@ func EtcdUses(v view.View) map[string]EtcdUse {
 		case !r.MayUseCluster() && !mayBeStranded:
 		case !r.Answer.IsPresent():
 			uses[r.Host] = UseUnanswered
+		case access != accessFails && reportedLoss(h, r.Status, access) != "" && view.LoopHangs(v, h, r.Config):
+			uses[r.Host] = UseLoopHangs
 		case isDown || access == accessFails || reportedLoss(h, r.Status, access) != "":
 			uses[r.Host] = UseLost
 		case !confirmsAccess(h, r.Status):

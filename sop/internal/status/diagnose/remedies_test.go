@@ -389,6 +389,15 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.UpWith()
 			c.m.Is("3.7.3")
 		},
+		"version-unsupported": func(c *remedyCase) {
+			runAll := func(release string) {
+				for _, name := range fake.Hosts[:3] {
+					c.World.Machines[name].Is(release)
+				}
+			}
+			runAll("3.3.25")
+			c.byHand = func() { runAll("3.5.37") }
+		},
 		"clock-skew":              func(c *remedyCase) { c.m.Skew, c.byHand = time.Minute, func() { c.m.Skew = 0 } },
 		"unit-disabled":           func(c *remedyCase) { c.OnHost(c.m.Name, host.Systemctl{Verb: host.Disable, Unit: config.UnitName}) },
 		"patroni-api-unusable":    func(c *remedyCase) { c.mistypeInCtl(fake.KeyPassword, "mistyped") },

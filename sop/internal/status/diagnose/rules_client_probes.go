@@ -254,19 +254,40 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 		if !r.Answer.IsPresent() || access == accessFails { // other rules report those
 			continue
 		}
-		if loss := reportedLoss(h, r.Status, access); loss != "" && r.MayUseCluster() {
-			all = append(all, site.lossFinding(site.withFile(r.Host, r.Config.Path), loss, access))
+		switch loss := reportedLoss(h, r.Status, access); {
+		case loss == "" || !r.MayUseCluster():
+		case view.LoopHangs(v, h, r.Config):
+			all = append(all, site.hungLoopFinding(site.withFile(r.Host, r.Config.Path), loss))
+		default:
+			all = append(all, site.lossFinding(v, site.withFile(r.Host, r.Config.Path), loss, access))
 		}
 	}
 	return all
 }
 
-func (s siteClients) lossFinding(c siteClient, loss string, access etcdAccess) advice.Finding {
-	name := "Patroni on " + c.host.Name
+// patroniName names an instance in a message, with its file if its host has several.
+func patroniName(c siteClient) string {
 	if c.Client != view.PatroniClient(c.host) {
-		name += " (" + c.Path + ")"
+		return "Patroni on " + c.host.Name + " (" + c.Path + ")"
 	}
-	f := advice.Finding{Host: c.host.Name, Client: c.subject(), Message: name + " " + loss,
+	return "Patroni on " + c.host.Name
+}
+
+func (s siteClients) hungLoopFinding(c siteClient, loss string) advice.Finding {
+	f := advice.Finding{
+		Host:    c.host.Name,
+		Client:  c.subject(),
+		Message: "the loop of " + patroniName(c) + " hangs: its /liveness answers 503, and it " + loss,
+		Cause:   advice.KnownCause("Patroni's loop has stopped running, so it renews no key and takes no part in a failover."),
+	}
+	f.Instruct("Find out what it waits for, such as a query to PostgreSQL, a disk or a script. " +
+		"Its sessions in pg_stat_activity have an application_name that begins with Patroni.")
+	s.restartOf(c).offer(&f, "the loop does not run again after you have removed the cause")
+	return f
+}
+
+func (s siteClients) lossFinding(v view.View, c siteClient, loss string, access etcdAccess) advice.Finding {
+	f := advice.Finding{Host: c.host.Name, Client: c.subject(), Message: patroniName(c) + " " + loss,
 		Advice: advice.Steps{advice.Say("If etcd has just come back, wait for Patroni's next loop.")}}
 	if access != accessWorks {
 		f.Add("Otherwise read Patroni's log on that host.")
@@ -279,7 +300,11 @@ func (s siteClients) lossFinding(c siteClient, loss string, access etcdAccess) a
 	}
 	f.Message += ", although a new connection with its settings works"
 	if !s.explainByUnloadedFile(&f, c) {
-		f.Add("The process may hold old settings, or a token of the cluster from before a restore.")
+		if on, known := view.AuthEnabled(v); known && !on {
+			f.Add("The process may hold old settings, or its loop may be blocked.")
+		} else {
+			f.Add("The process may hold old settings, or a token of the cluster from before a restore.")
+		}
 		s.restartOf(c).offer(&f, "that does not help")
 	}
 	return f

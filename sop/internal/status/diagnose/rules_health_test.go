@@ -60,6 +60,9 @@ func TestHealthNeedsLinksAndSpace(t *testing.T) {
 		require.Empty(g.T, dueIDs(rejected), "one end is not enough")
 		view.HealthIn(rejected.LookAt(fake.Hosts[2])).Peers = nil
 		require.Equal(g.T, []view.PeerLink{{fake.Hosts[1], fake.Hosts[2]}}, view.BrokenLinks(rejected))
+		view.HealthIn(rejected.LookAt(fake.Hosts[1])).PeersUnknown = true
+		view.HealthIn(rejected.LookAt(fake.Hosts[2])).PeersUnknown = true
+		require.Empty(g.T, view.SuspectLinks(rejected), "a missing metric says nothing")
 
 		g.World.Machines[fake.Hosts[1]].Unresponsive[fake.Hosts[2]+":2380"] = true
 		g.World.Machines[fake.Hosts[0]].Free = 50 << 20

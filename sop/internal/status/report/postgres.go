@@ -46,6 +46,7 @@ type PostgresStatus struct {
 	unchecked []string // the hosts whose Patroni reports no problem, but was not probed
 	unread    []string // those of Unanswered that could not be inspected
 	keyless   []string // the hosts whose Patroni has no key in this etcd
+	hung      []string // those of WithoutEtcd whose loop hangs
 	// apiNeedsRoot and apiUnusable are those of Unanswered whose REST API listens, and could not be asked.
 	apiNeedsRoot, apiUnusable []string
 	// unconfirmed are the hosts whose Patroni shows neither that it uses etcd nor that it has lost it.
@@ -135,6 +136,9 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 		s.keyless = append(s.keyless, h.Name)
 	case diagnose.UseLost:
 		s.WithoutEtcd = append(s.WithoutEtcd, h.Name)
+	case diagnose.UseLoopHangs:
+		s.WithoutEtcd = append(s.WithoutEtcd, h.Name)
+		s.hung = append(s.hung, h.Name)
 	case diagnose.UseUnconfirmed:
 		s.unconfirmed = append(s.unconfirmed, h.Name)
 	case diagnose.UseNotProbed, diagnose.UseUnknown:
@@ -193,7 +197,9 @@ func (s PostgresStatus) text() string {
 	add(inDoubt == 0 && len(answering) > 0, reaches)
 	add(len(s.unconfirmed) > 0, "Patroni has not recently seen a leader key on "+strings.Join(s.unconfirmed, ", "))
 	add(len(s.WithoutEtcd) == 0 && len(s.unchecked) > 0, "Patroni's access to etcd not checked")
-	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, ", "))
+	lockedOut := slices.DeleteFunc(slices.Clone(s.WithoutEtcd), func(name string) bool { return slices.Contains(s.hung, name) })
+	add(len(lockedOut) > 0, "Patroni cannot use etcd on "+strings.Join(lockedOut, ", "))
+	add(len(s.hung) > 0, "Patroni's loop hangs on "+strings.Join(s.hung, ", "))
 	add(len(s.keyless) > 0, "Patroni has no key in this etcd on "+strings.Join(s.keyless, ", "))
 	explained := slices.Concat(s.unread, s.apiNeedsRoot, s.apiUnusable)
 	silent := slices.DeleteFunc(slices.Clone(s.Unanswered), func(h string) bool { return slices.Contains(explained, h) })
