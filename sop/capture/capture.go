@@ -212,6 +212,10 @@ type Installation struct {
 
 	TLS     TLS `yaml:"tls,omitempty"`
 	PeerTLS TLS `yaml:"peer-tls,omitempty"`
+	// NoClientCA and NoPeerCA are set if the member has TLS on that port, but no trusted CA file for it.
+	// It then asks for no certificate there.
+	NoClientCA bool `yaml:"no-client-ca,omitempty"`
+	NoPeerCA   bool `yaml:"no-peer-ca,omitempty"`
 
 	// Initial are the hosts in initial-cluster, and State is initial-cluster-state.
 	Initial []string `yaml:"initial-cluster,omitempty,flow" rule:"host"`

@@ -96,6 +96,28 @@ func TestTwinHasTheCapturedState(t *testing.T) {
 	}
 }
 
+func TestTwinAsksForACertificateOnlyIfProductionDoes(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	labtest.NeedNamespaces(t)
+	c, err := capture.Read(storedCapture)
+	require.NoError(t, err)
+	c.Hosts[0].Installation.NoClientCA = true
+	c.Hosts[1].Installation.NoPeerCA = true
+	twin, rig := builtTwin(t, c)
+
+	again := captureOf(t, twin, rig)
+	for _, h := range c.Hosts[:3] {
+		conf, _, err := rig.Backend.Read(t.Context(), h.Address, config.ConfPath)
+		require.NoError(t, err)
+		m, err := config.ParseMember(conf)
+		require.NoError(t, err)
+		require.Equal(t, h.Installation.NoClientCA, m.CAFile == "", h.Name)
+		require.Equal(t, h.Installation.NoClientCA, again.Host(h.Name).Installation.NoClientCA, h.Name)
+		require.Equal(t, h.Installation.NoPeerCA, again.Host(h.Name).Installation.NoPeerCA, h.Name)
+	}
+}
+
 func TestTwinKeepsTheDependenciesOfUnits(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

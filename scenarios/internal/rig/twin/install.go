@@ -185,6 +185,12 @@ func (b *builder) settings(h capture.Host, shared capture.Settings, peers []capt
 	if strings.HasPrefix(in.PeerURL, "https:") {
 		s["peer-trusted-ca-file"], s["peer-cert-file"], s["peer-key-file"] = in.PeerTLS.CA, in.PeerTLS.Cert, in.PeerTLS.Key
 	}
+	if in.NoClientCA {
+		delete(s, "trusted-ca-file")
+	}
+	if in.NoPeerCA {
+		delete(s, "peer-trusted-ca-file")
+	}
 	maps.Copy(s, shared)
 	for name, urls := range shared {
 		if strings.HasPrefix(name, "listen-") {

@@ -310,6 +310,8 @@ func (c *capturer) installationOf(v view.View, name string) *capture.Installatio
 		if peer := (capture.TLS{CA: values["peer-trusted-ca-file"], Cert: values["peer-cert-file"], Key: values["peer-key-file"]}); own && peer != out.TLS && peer.Cert != "" {
 			out.PeerTLS = peer
 		}
+		out.NoClientCA = values["cert-file"] != "" && values[plan.ClientCASetting] == ""
+		out.NoPeerCA = values["peer-cert-file"] != "" && values[plan.PeerCASetting] == ""
 	}
 	if !own {
 		delete(out.Settings, "force-new-cluster")
