@@ -148,6 +148,8 @@ type Migrate = procedure.Migrate
 // having etcd, because it could come back. An existing etcd is replaced only if etcd_clean
 // allows it, etcd_safeguard does not forbid it, and the user confirms.
 //
+// The new members get the settings and the TLS files of the former ones, and authentication stays on.
+//
 // If Patroni uses these hosts, it comes back paused and is resumed, as after a Restore.
 //
 // Fields:
@@ -156,6 +158,8 @@ type Migrate = procedure.Migrate
 //	    Clean and Safeguard override the inventory's settings unless they are nil.
 //	Auth bool
 //	    Auth enables authentication in the new cluster, with the Site's password for root.
+//	NoAuth bool
+//	    NoAuth leaves authentication off, even if the cluster that is replaced had it on.
 //	Waive []string
 //	    Waive names the waived safeguards, as in the Runner. The cluster counts as complete
 //	    without unreachable hosts that are waived.

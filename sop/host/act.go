@@ -33,6 +33,9 @@ type WriteFile struct {
 	Group   string
 	Mode    fs.FileMode
 	Secret  bool // omit the content from plans, journals and errors
+	// KeepAccess leaves a file that exists with its owner, group and mode. The fields above then
+	// apply only to a new file.
+	KeepAccess bool `json:",omitempty"`
 }
 
 // RemoveFile removes one file that is not a directory.

@@ -139,10 +139,6 @@ func (m *Machine) wanted(user, group string) (owner, error) {
 }
 
 func (m *Machine) writeFile(a host.WriteFile) error {
-	who, err := m.wanted(a.Owner, a.Group)
-	if err != nil {
-		return err
-	}
 	real, err := m.root.resolve(a.Path, true)
 	if err != nil {
 		return err
@@ -159,6 +155,12 @@ func (m *Machine) writeFile(a host.WriteFile) error {
 		return saidf("install: cannot overwrite directory '%s' with non-directory", a.Path)
 	case err == nil && !info.Mode().IsRegular():
 		return saidf("install: cannot replace '%s' (%s): not a regular file", a.Path, real)
+	}
+	var who owner
+	if err == nil && a.KeepAccess {
+		who, a.Mode = m.owners.of(real), info.Mode()
+	} else if who, err = m.wanted(a.Owner, a.Group); err != nil {
+		return err
 	}
 	if err := m.replace(real, a.Content, a.Mode.Perm(), who); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {

@@ -48,7 +48,11 @@ func scriptOf(a host.Act) (string, error) {
 func callOf(a host.Act) ([]string, error) {
 	switch a := a.(type) {
 	case host.WriteFile:
-		return []string{"write_file", a.Path, or(a.Owner, "root"), or(a.Group, "root"), octal(a.Mode.Perm())}, absolute(a.Path)
+		function := "write_file"
+		if a.KeepAccess {
+			function = "rewrite_file"
+		}
+		return []string{function, a.Path, or(a.Owner, "root"), or(a.Group, "root"), octal(a.Mode.Perm())}, absolute(a.Path)
 	case host.RemoveFile:
 		return []string{"remove_file", a.Path}, absolute(a.Path)
 	case host.MakeDir:

@@ -92,6 +92,13 @@ write_file() { # PATH OWNER GROUP MODE, and $content in base64
 	commit_file
 }
 
+rewrite_file() { # as write_file, but OWNER, GROUP and MODE apply only to a new file
+	stage "$1"
+	[ -z "$is_new" ] || set_owner_and_mode "$2" "$3" "$4"
+	printf %s "$content" | base64 -d >"$tmp" || discard
+	commit_file
+}
+
 put_program() { # PATH LENGTH SHA256, and the program on standard input
 	receive "$@"
 	set_owner_and_mode root root 0755

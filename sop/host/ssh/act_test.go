@@ -37,6 +37,18 @@ func failure(t *testing.T, err error) *host.Failure {
 	return f
 }
 
+func TestWriteFileKeepsAccess(t *testing.T) {
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		m := r.machine()
+		first := host.WriteFile{Path: "/data/key", Content: []byte("old"), Owner: "root", Group: "etcd", Mode: 0o440, KeepAccess: true}
+		second := host.WriteFile{Path: first.Path, Content: []byte("new"), Owner: "etcd", Group: "root", Mode: 0o600, KeepAccess: true}
+		do(t, m, host.MakeDir{Path: "/data", Mode: 0o755}, first, second)
+		require.Equal(t, "new", r.read(first.Path))
+		require.Equal(t, "root:etcd 440", r.kept(first.Path))
+	})
+}
+
 func TestWriteFile(t *testing.T) {
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {

@@ -15,7 +15,7 @@ import (
 )
 
 // runCopyFile keeps the mode. Owners other than root become the user that runs etcd, since
-// they may not exist on the other host. A file that is replaced is kept as a copy.
+// they may not exist on the other host. A file that is replaced keeps its own access, and is backed up.
 func runCopyFile(ctx context.Context, s *observe.Observer, rule *certRule, a plan.CopyFile, v view.View) error {
 	dir := path.Dir(a.Path)
 	read := func(name string) (host.Host, host.Facts, error) {
@@ -55,6 +55,9 @@ func runCopyFile(ctx context.Context, s *observe.Observer, rule *certRule, a pla
 	}
 	write := step.WriteSecretLike(f, a.Path, f.Content)
 	write.Owner, write.Group = local(f.Owner), local(f.Group)
+	if write.KeepAccess, err = newMemberCanRead(ctx, s, v, a.To, a.Path); err != nil {
+		return err
+	}
 	if _, err := rule.admit(ctx, v, a.To, write); err != nil {
 		return err
 	}

@@ -73,8 +73,8 @@ func ApplyOnHost(ctx context.Context, s *observe.Observer, name string, a host.A
 	return h.Do(ctx, a)
 }
 
-// prepareHostAction resolves an action like resolveHostAction, and applies the rule for certificates to
-// the result. It prepares the host if the action writes a TLS file.
+// prepareHostAction resolves an action like resolveHostAction, and applies the rules for certificates and
+// for access to the result. It prepares the host if the action writes a TLS file.
 func prepareHostAction(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Act, v view.View) (host.Act, error) {
 	resolved, err := resolveHostAction(s, a, v)
 	if err != nil {
@@ -83,8 +83,15 @@ func prepareHostAction(ctx context.Context, s *observe.Observer, rule *certRule,
 	if v, err = rule.admit(ctx, v, plan.HostOfAct(a), resolved); err != nil {
 		return nil, err
 	}
-	if w, writes := resolved.(host.WriteFile); writes && plan.TLSFileOf(a) != "" {
+	w, writes := resolved.(host.WriteFile)
+	if !writes {
+		return resolved, nil
+	}
+	if w.KeepAccess, err = keepsAccess(ctx, s, a, w, v); err != nil {
+		return nil, err
+	}
+	if plan.TLSFileOf(a) != "" {
 		return prepareTLSWrite(ctx, s, a, w, v)
 	}
-	return resolved, nil
+	return w, nil
 }

@@ -93,6 +93,11 @@ func planRules() []planRule {
 		after:         []string{"shared certificates"},
 		notInRollback: onlyWarns,
 	}, {
+		name:          "other users of a certificate",
+		apply:         forAnyProcedure(withCertUserWarnings),
+		after:         []string{"shared certificates"},
+		notInRollback: onlyWarns,
+	}, {
 		name:          "protections in the inventory",
 		apply:         forAnyProcedure(withProtectionWarnings),
 		notInRollback: onlyWarns,

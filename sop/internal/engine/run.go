@@ -64,6 +64,7 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 	state := &observe.RunState{
 		Waived:            r.Waive,
 		Recovers:          traits.Recovers,
+		Founds:            traits.Founds,
 		Restores:          traits.Restores,
 		ReadsPostgresData: traits.PausesPatroni,
 		FailedAttempts:    r.attemptsThatFailed(),

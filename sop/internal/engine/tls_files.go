@@ -44,7 +44,7 @@ func prepareTLSWrite(ctx context.Context, s *observe.Observer, a plan.Act, w hos
 		}
 	}
 	like := old
-	if install, ok := a.(plan.Install); ok && (!old.Exists || !view.HasOwnTLSFiles(v, name)) {
+	if install, ok := a.(plan.Install); ok && (!old.Exists || !w.KeepAccess) {
 		if like, err = siblingOwnership(ctx, s, v, install); err != nil {
 			return w, err
 		}
@@ -91,17 +91,8 @@ func siblingOwnership(ctx context.Context, s *observe.Observer, v view.View, a p
 			continue // another sibling will do
 		}
 		user := view.LayoutOn(v, a.Host).User
-		for _, name := range []*string{&f.Owner, &f.Group} {
-			if *name == "root" || *name == user {
-				continue
-			}
-			facts, err := s.QueryHost(ctx, v, a.Host, host.Question{Users: []string{*name}})
-			if err != nil {
-				return host.File{}, err
-			}
-			if !facts.Users[*name] {
-				*name = user
-			}
+		if f, err = withLocalAccounts(ctx, s, v, a.Host, f); err != nil {
+			return host.File{}, err
 		}
 		if !guard.UserCanRead(user, f) { // the sibling relies on an ACL or another group
 			f.Owner = user
@@ -109,6 +100,23 @@ func siblingOwnership(ctx context.Context, s *observe.Observer, v view.View, a p
 		return f, nil
 	}
 	return host.File{}, nil
+}
+
+// withLocalAccounts puts etcd's user in place of an owner or a group that a host lacks.
+func withLocalAccounts(ctx context.Context, s *observe.Observer, v view.View, name string, f host.File) (host.File, error) {
+	user := view.LayoutOn(v, name).User
+	isOnEveryHost := func(account string) bool { return account == "root" || account == user }
+	if isOnEveryHost(f.Owner) && isOnEveryHost(f.Group) {
+		return f, nil
+	}
+	facts, err := s.QueryHost(ctx, v, name, host.Question{Users: []string{f.Owner}, Groups: []string{f.Group}})
+	if !isOnEveryHost(f.Owner) && !facts.Users[f.Owner] {
+		f.Owner = user
+	}
+	if slices.Contains(facts.MissingGroups, f.Group) {
+		f.Group = user
+	}
+	return f, err
 }
 
 // makeTLSDir creates the directory of a separate pair, which the layout does not list.

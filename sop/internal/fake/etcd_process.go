@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"encoding/binary"
 	"path"
@@ -131,7 +132,8 @@ func (p *Process) bootUp(now time.Time) {
 		p.die(now, 0, 1)
 		return
 	}
-	for _, f := range []string{conf.CAFile, conf.CertFile, conf.KeyFile} {
+	// Without a CA for clients, it asks them for no certificate.
+	for _, f := range []string{cmp.Or(conf.CAFile, conf.CertFile), conf.CertFile, conf.KeyFile} {
 		if !m.File(f).Exists && strings.HasPrefix(conf.PeerURL, "https:") {
 			p.die(now, 0, 1)
 			return

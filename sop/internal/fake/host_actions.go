@@ -315,7 +315,9 @@ func (m *Machine) Write(a host.WriteFile) error {
 	if d := m.Files[path.Dir(a.Path)]; d == nil || !d.dir {
 		return fmt.Errorf("install: cannot create regular file %q: No such file or directory", a.Path)
 	}
-	if !m.Users[a.Owner] {
+	if old := m.Files[a.Path]; old != nil && a.KeepAccess {
+		a.Owner, a.Group, a.Mode = old.Owner, old.Group, old.Mode
+	} else if !m.Users[a.Owner] {
 		return fmt.Errorf("install: invalid user: %q", a.Owner)
 	}
 	if n := m.Files[a.Path]; n != nil && n.link != "" {

@@ -33,6 +33,7 @@ type Machine struct {
 	Free         int64
 	Files        map[string]*Node
 	Users        map[string]bool
+	SharedGroup  string // if set, a group that has both etcd's user and PostgreSQL's
 	Mounts       map[string]bool
 	Disks        []host.Mount    // the file systems besides /
 	Env          []string        // the unit's Environment=

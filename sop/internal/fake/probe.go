@@ -178,6 +178,14 @@ func (p *Process) servesAPI(api probe.API) bool {
 	return true
 }
 
+// Accepts reports whether the member on a machine would serve a request from another.
+func (m *Machine) Accepts(from *Machine, r probe.Request) bool {
+	m.W.Mu.Lock()
+	defer m.W.Mu.Unlock()
+	m.W.Tick()
+	return m.Proc != nil && m.Proc.Ready && from.handshakeError(r, m.Proc) == "" && from.rejection(r, m.Proc) == ""
+}
+
 // handshakeError returns why a connection from this machine to a member fails, or "".
 func (m *Machine) handshakeError(r probe.Request, p *Process) string {
 	switch {

@@ -33,11 +33,14 @@ func (w *world) Handshake(c TLSParty, p *Process) string {
 	switch shown := p.M.File(p.Conf.CertFile).Content; {
 	case c.Trust != nil && !w.signedBy(shown, c.Trust):
 		return "tls: failed to verify certificate: x509: certificate signed by unknown authority"
-	case c.Cert != nil && !w.signedBy(c.Cert, p.trust):
+	case c.Cert != nil && p.Conf.CAFile != "" && !w.signedBy(c.Cert, p.trust):
 		return "remote error: tls: unknown certificate authority"
 	}
 	return ""
 }
+
+// VerifyCertificates makes every handshake from now on check both sides.
+func (w *world) VerifyCertificates() { w.strict = true }
 
 // signedBy caches pki.SignedBy, which is slow and is called repeatedly with the same
 // arguments.

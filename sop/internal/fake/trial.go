@@ -91,6 +91,10 @@ func (m *Machine) versionAt(program string) string {
 
 // obstacle returns the part of a path that keeps the user of a trial from reading it, or "".
 func (m *Machine) obstacle(t host.Trial, file string) (found string) {
+	groups := append([]string{t.User, t.Group}, t.Groups...)
+	if m.SharedGroup != "" {
+		groups = append(groups, m.SharedGroup)
+	}
 	for at, needs := file, fs.FileMode(4); at != "/" && t.User != "root"; at, needs = path.Dir(at), 1 {
 		n := m.Files[at]
 		if n == nil || n.link != "" {
@@ -99,7 +103,7 @@ func (m *Machine) obstacle(t host.Trial, file string) (found string) {
 		may := n.Mode
 		if n.Owner == t.User {
 			may >>= 6
-		} else if n.Group == t.User || n.Group == t.Group || slices.Contains(t.Groups, n.Group) {
+		} else if slices.Contains(groups, n.Group) {
 			may >>= 3
 		}
 		if may&needs == 0 {
@@ -111,3 +115,8 @@ func (m *Machine) obstacle(t host.Trial, file string) (found string) {
 
 // Logs sets what etcd has logged on the machine.
 func (m *Machine) Logs(text string) { m.log = text }
+
+// CanRead reports whether a file exists, and a user may open it.
+func (m *Machine) CanRead(user, file string) bool {
+	return m.File(file).Exists && m.obstacle(host.Trial{User: user}, file) == ""
+}

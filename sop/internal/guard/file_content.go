@@ -187,6 +187,11 @@ func wantedCAFile(v view.View, name string) []byte {
 	var from []string
 	if r := v.Admin.Restoring; r != nil && !r.Done {
 		from = r.SettingsFrom
+	} else if view.ExtrasOf(&v).Founding {
+		former, _ := plan.FormerMemberConfigs(v) // same-settings reports the errors
+		for _, m := range former {
+			from = append(from, m.Host)
+		}
 	} else {
 		for _, m := range plan.ModelMembers(v, name) {
 			from = append(from, v.HostOf(m))

@@ -50,10 +50,9 @@ func FileInstalled(a plan.Install) plan.Condition {
 		if !bytes.Equal(f.Content, want) {
 			return fmt.Errorf("%s on %s does not have the expected contents", plan.InstallPath(a), a.Host)
 		}
-		o := view.OwnedFileOn(v, a.Host, a.File)
-		if f.Owner != o.Owner || f.Group != o.Group || f.Mode.Perm() != o.Mode.Perm() {
-			return fmt.Errorf("%s on %s is %s:%s %04o, not %s:%s %04o",
-				o.Path, a.Host, f.Owner, f.Group, f.Mode.Perm(), o.Owner, o.Group, o.Mode.Perm())
+		if a.File == view.Conf && view.ConfIsClosedToEtcd(v, a.Host) {
+			return fmt.Errorf("%s on %s is %s:%s %04o, so etcd cannot read it",
+				plan.InstallPath(a), a.Host, f.Owner, f.Group, f.Mode.Perm())
 		}
 		return nil
 	})
@@ -166,7 +165,7 @@ func checkTLSFileInstalled(v view.View, a plan.Install, facts host.Facts) error 
 		return err
 	case !bytes.Equal(f.Content, want):
 		return fmt.Errorf("%s on %s does not have the expected contents", plan.InstallPath(a), a.Host)
-	case !view.HasOwnTLSFiles(v, a.Host) && !UserCanRead(user, f):
+	case !view.HasOwnTLSFiles(v, a.Host) && view.IsClosedTo(user, f):
 		return fmt.Errorf("%s on %s cannot be read by the user %s", plan.InstallPath(a), a.Host, user)
 	}
 	return nil

@@ -50,7 +50,7 @@ func (s *Observer) observeCerts(ctx context.Context, v *view.View, scope view.Sc
 		// A path that was edited under a running member may name another certificate's key.
 		wasEdited := view.ScopeExtrasOf(&scope).ProbesLinks && view.ChangedSinceStart(*v, h.Name, view.LayoutOn(*v, h.Name).Conf)
 		isGiven := a.External && !view.HasOwnTLSFiles(*v, h.Name) && scope.Reach
-		needsKeys := view.ExtrasOf(v).Recovering || scope.Serving || wasEdited || isGiven
+		needsKeys := view.ExtrasOf(v).Recovering || view.IsRebuilt(*v, h.Name) || scope.Serving || wasEdited || isGiven
 		var keys []string
 		for _, p := range pairs {
 			sum := h.Facts.Sums[p.Key]

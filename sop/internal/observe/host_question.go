@@ -24,7 +24,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	if (scope.Auth || view.RootPassword(v) != "") && slices.Contains(q.Dirs, config.ConfDir) {
 		q.Sums = append(q.Sums, config.PassPath)
 	}
-	if scope.Trust {
+	if scope.Trust || s.run.Founds { // a rebuild judges the clients by their certificates
 		addTrustQueries(&q, known)
 	}
 	askClientPorts(&q, v, spec, scope)

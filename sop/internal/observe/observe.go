@@ -59,6 +59,7 @@ func (s *Observer) newView() view.View {
 	*view.ExtrasOf(&v) = view.Extras{
 		WaivedSafeguards:  s.run.Waived,
 		Recovering:        s.run.Recovers,
+		Founding:          s.run.Founds,
 		Restoring:         s.run.Restores,
 		ReadsPostgresData: s.run.ReadsPostgresData,
 		OnlyRepairs:       s.run.OnlyRepairs,

@@ -13,6 +13,7 @@ import (
 type RunState struct {
 	Waived        []string          // names of safeguards
 	Recovers      bool              // the run brings existing members back
+	Founds        bool              // the run creates a cluster
 	Restores      bool              // the run restores a snapshot
 	TargetVersion string            // the etcd version that the run upgrades to; empty if there is no upgrade
 	FailedDonors  map[string]string // by host, why no snapshot could be made of the data there

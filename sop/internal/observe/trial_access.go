@@ -23,10 +23,19 @@ type grantedFiles struct {
 	trial host.Trial
 }
 
+// EtcdUserTrial returns a trial with the user and the groups of etcd's unit, and nothing to do yet.
+func EtcdUserTrial(r *member.Reader) host.Trial {
+	return host.Trial{
+		User:   r.Start().User,
+		Group:  r.Facts.Units[r.Layout.Unit].Group,
+		Groups: r.Directives().SupplementaryGroups(),
+	}
+}
+
 func accessChecksOf(r *member.Reader) accessChecks {
 	start, unit := r.Start(), r.Directives()
 	c, _ := r.Resolve() // settings-readable reports the error
-	user := host.Trial{User: start.User, Group: r.Facts.Units[r.Layout.Unit].Group, Groups: unit.SupplementaryGroups()}
+	user := EtcdUserTrial(r)
 	checks := accessChecks{required: user}
 	trialOf := func(file string) *host.Trial {
 		by, isGranted := unit.Grant(file)

@@ -28,8 +28,15 @@ func (a On) String() string { return a.Act.String() + " on " + a.Host }
 
 // ByHand implements Act.
 func (a On) ByHand(v view.View) []string {
+	act := a.Act
+	if w, writes := act.(host.WriteFile); writes && w.KeepAccess {
+		if f := view.HostOrZero(v, a.Host).Facts.Files[w.Path]; f.Exists && f.Owner != "" {
+			w.Owner, w.Group, w.Mode = f.Owner, f.Group, f.Mode
+			act = w
+		}
+	}
 	var lines []string
-	for _, c := range a.Act.Commands() {
+	for _, c := range act.Commands() {
 		lines = append(lines, CommandOnHost(v, a.Host, c))
 	}
 	return lines

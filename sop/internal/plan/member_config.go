@@ -34,9 +34,11 @@ func ConfigToInstall(v view.View, a Install) config.Member {
 		m.Initial = initialPeers(v, []string{a.Host})
 		return m
 	}
-	values := FoundingSettings(v, a.Host)
+	var values settings.Values
 	if r := v.Admin.Restoring; r != nil && r.Token == a.Token {
 		values = RestoredSettings(*r, v, a.Host)
+	} else {
+		values = FoundingSettings(v, a.Host, a.Token).Values
 	}
 	m := ConfigWithSettings(v, a, values)
 	for _, h := range v.Wanted.Hosts {

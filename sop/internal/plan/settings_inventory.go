@@ -166,8 +166,8 @@ func unequalSetting(v view.View, a, b string) string {
 	return ""
 }
 
-// FoundingSettings are those of a member of a new cluster: Pigsty's, and the inventory's.
-func FoundingSettings(v view.View, name string) settings.Values {
+// DefaultSettings are those of a member that has no other to learn from: Pigsty's, and the inventory's.
+func DefaultSettings(v view.View, name string) settings.Values {
 	values := settings.Values{"auto-compaction-mode": "periodic", "auto-compaction-retention": "24h"}
 	for _, s := range inventoryVariables(v) {
 		values[s.key] = strconv.FormatInt(s.ofGroup, 10)

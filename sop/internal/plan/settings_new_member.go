@@ -29,7 +29,7 @@ func JoiningSettings(v view.View, name string) CarriedSettings {
 	members, unknown := ReadMemberConfigs(v, ModelMembers(v, name))
 	c := CarrySettings(v, name, members)
 	if c.Unknown = unknown; len(members) == 0 {
-		c.Values = FoundingSettings(v, name)
+		c.Values = DefaultSettings(v, name)
 		c.Unknown = append(c.Unknown, RefusalSpec{
 			Host:   name,
 			Found:  "no member's settings could be read",
@@ -124,7 +124,7 @@ func listensOn(urls, advertised string) bool {
 func RestoredSettings(r view.Restoring, v view.View, name string) settings.Values {
 	recorded, ok := r.Settings[name]
 	if !ok { // the first release recorded none
-		return FoundingSettings(v, name)
+		return DefaultSettings(v, name)
 	}
 	wanted, _ := WantedSettings(v, name) // inventory-settings reports the error
 	return WithOverrides(recorded, wanted)

@@ -2,14 +2,49 @@ package procedure
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
+
+// inheritsAuth reports whether the former cluster had authentication on, and the user has not turned it off.
+func (p CreateCluster) inheritsAuth(v view.View, rebuild bool) bool {
+	if p.NoAuth {
+		return false
+	}
+	if on, known := view.AuthEnabled(v); known && rebuild && !health.CreateUnfinished(v) {
+		return on
+	}
+	if view.AdminExtrasOf(&v.Admin).RecordedLostAuth != nil {
+		return true
+	}
+	return (rebuild || isLostCluster(v)) && step.AuthToBeLost(v) != nil
+}
+
+// isLostCluster reports whether a cluster is recorded, and no host has anything of it to take down.
+func isLostCluster(v view.View) bool {
+	return v.Admin.ClusterID != 0 && len(guard.HostsWithEtcd(v)) == 0
+}
+
+// rootPasswordForCreate is rootPasswordGiven, which also says how to do without authentication.
+func rootPasswordForCreate() plan.Safeguard {
+	s := rootPasswordGiven()
+	isGiven := s.Holds
+	s.Holds = func(v view.View) error {
+		err := isGiven(v)
+		if r, refused := errors.AsType[*plan.Refusal](err); refused {
+			plan.SetHint(r, advice.Say(guard.CredentialsHint(v)+"; for a cluster without authentication, use -auth=false"))
+		}
+		return err
+	}
+	return s
+}
 
 // authStages enable authentication in a new cluster, once formed holds. getsUsers is set if the
 // cluster replaces one that Patroni has used.
@@ -35,7 +70,7 @@ func (p CreateCluster) authSafeguards(v view.View, rebuild bool) []plan.Safeguar
 	if !p.Auth {
 		return nil
 	}
-	needs := []plan.Safeguard{rootPasswordGiven()}
+	needs := []plan.Safeguard{rootPasswordForCreate()}
 	inUse := slices.ContainsFunc(v.Looks, func(l view.Look) bool {
 		return l.Dependents != nil &&
 			l.Dependents.Keys > 0
@@ -84,7 +119,8 @@ func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []advice.No
 	case !p.Auth && why != "":
 		return advice.NewNotes("authentication is off in the new cluster, although " + why + ". To enable it, add -auth")
 	case p.Auth && lost != nil:
-		return advice.NewNotes("the new cluster gets only a new root user; " + step.DescribeLostAuth(lost, v))
+		return advice.NewNotes("authentication stays on, but only root and the users of known clients are created again; " +
+			step.DescribeLostAuth(lost, v))
 	}
 	return nil
 }

@@ -161,6 +161,7 @@ func TestRebuildSaysThatAuthIsLost(t *testing.T) {
 				}
 				p := g.Create()
 				p.Clean = &yes
+				p.NoAuth = true
 				op := g.AsRoot()
 				res := g.MustAs(op, p)
 				if !destroyFirst {

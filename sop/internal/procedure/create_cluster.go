@@ -25,12 +25,16 @@ import (
 // having etcd, because it could come back. An existing etcd is replaced only if etcd_clean
 // allows it, etcd_safeguard does not forbid it, and the user confirms.
 //
+// The new members get the settings and the TLS files of the former ones, and authentication stays on.
+//
 // If Patroni uses these hosts, it comes back paused and is resumed, as after a Restore.
 type CreateCluster struct {
 	// Clean and Safeguard override the inventory's settings unless they are nil.
 	Clean, Safeguard *bool
 	// Auth enables authentication in the new cluster, with the Site's password for root.
 	Auth bool
+	// NoAuth leaves authentication off, even if the cluster that is replaced had it on.
+	NoAuth bool
 	// Waive names the waived safeguards, as in the Runner. The cluster counts as complete
 	// without unreachable hosts that are waived.
 	Waive []string
@@ -49,16 +53,18 @@ func (p CreateCluster) String() string {
 	s := "createCluster" + overrideFlags(p.Clean, p.Safeguard)
 	if p.Auth {
 		s += " -auth"
+	} else if p.NoAuth {
+		s += " -auth=false"
 	}
 	return s
 }
 
 func (p CreateCluster) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{ChangesVoters: inEveryView, CreatesWithoutAuth: !p.Auth, PausesPatroni: true}
+	return plan.ProcedureTraits{ChangesVoters: inEveryView, Founds: true, CreatesWithoutAuth: !p.Auth, PausesPatroni: true}
 }
 
 // Asks implements ScopeWidener.
-func (p CreateCluster) Asks(s *view.Scope) { s.Auth = s.Auth || p.Auth }
+func (p CreateCluster) Asks(s *view.Scope) { s.Auth = s.Auth || p.Auth || !p.NoAuth }
 
 func overrideFlags(clean, protected *bool) string {
 	var s string
@@ -100,17 +106,22 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		resumed.Token = token
 		pl.Finishes = resumed
 	}
-	rebuild := work == rebuildCluster
+	rebuild, command := work == rebuildCluster, p.String()
+	p.Auth = p.Auth || p.inheritsAuth(v, rebuild)
 	if rebuild {
 		var err error
-		if v, err = p.tearDown(&pl, v); err != nil {
+		if v, err = p.tearDown(&pl, v, command); err != nil {
 			return plan.Plan{}, err
 		}
+	} else if isLostCluster(v) {
+		addStages(&pl, step.RecordAuth(v)...)
 	}
 	data, canPause := emptyData(v, token), p.canPause(v, rebuild)
 	pl.Needs = slices.Concat(pl.Needs,
+		step.NewClusterSafeguards(v, token),
 		founderSafeguards(v, token, rebuild),
 		p.authSafeguards(v, rebuild),
+		p.clientSafeguards(v, data),
 		seedSafeguards(v, data, canPause),
 	)
 	plan.Warn(&pl, v, p.authChangeWarnings(v, rebuild)...)
@@ -203,7 +214,7 @@ func (p CreateCluster) createdByThisCommand(v view.View) bool {
 
 // tearDown adds the teardown of the existing etcd to a plan. It returns the View that the rest is planned
 // from, in which the hosts are vacated.
-func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
+func (p CreateCluster) tearDown(pl *plan.Plan, v view.View, command string) (view.View, error) {
 	if err := p.checkNotOnlyStopped(v); err != nil {
 		return v, err
 	}
@@ -220,7 +231,7 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
 		readable := plan.SafeguardSpec{Name: r.Safeguard, Show: show.UnitAndData(), Holds: health.CheckConfigsReadable}.Build()
 		pl.Needs = append(pl.Needs, readable)
 	}
-	pl.Consent = plan.ConsentFor(v, "set aside", p.String())
+	pl.Consent = plan.ConsentFor(v, "set aside", command)
 	pl.Consent.Shown = append(pl.Consent.Shown, plan.FormatNotes(v, p.authChangeWarnings(v, true)...)...)
 	pl.GiveUp = "" // nothing is to be destroyed yet
 	addStages(pl, step.TearDown(v, p.Stamp)...)

@@ -34,7 +34,7 @@ func mustBeginAgain(v view.View, token string) bool {
 		const setting = "enable-grpc-gateway"
 		values := view.InstallationOn(v, h).Next.Values
 		isFounding := values["initial-cluster-token"] == token && values["initial-cluster-state"] != config.StateExisting
-		return isFounding && values[setting] == "false" && plan.FoundingSettings(v, h)[setting] != "false"
+		return isFounding && values[setting] == "false" && plan.DefaultSettings(v, h)[setting] != "false"
 	}
 	lacksData := func(h string) bool { return d.existsOn(v, h)(v) != nil }
 	servesWithoutSeed := v.Linear && view.NewestReport(v).Revision < view.Bump

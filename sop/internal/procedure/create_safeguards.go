@@ -38,7 +38,7 @@ func (p CreateCluster) safeguards(v view.View) []plan.Safeguard {
 	for _, h := range guard.ReachableHostNames(v) {
 		needs = append(needs, step.EtcdInstallable(h), portsFree(h), guard.NoProxy(h))
 	}
-	return slices.Concat(needs, newCertSafeguards(v), step.NewClusterSafeguards(v))
+	return slices.Concat(needs, newCertSafeguards(v), []plan.Safeguard{step.InventorySettingsValid()})
 }
 
 // founderSafeguards returns the safeguards for the unit and the data directories of each new member.

@@ -58,9 +58,10 @@ func prepareFounders(v view.View, token string, formed plan.Condition) plan.Stag
 	var steps []plan.Step
 	for _, h := range guard.ReachableHostNames(v) {
 		write := writeFounderConf(v, h, token, formed)
+		founding := plan.FoundingSettings(v, h, token)
 		steps = slices.Concat(steps,
 			step.PrepareHost(v, h),
-			step.ProvideSettingsFiles(v, h, plan.FoundingSettings(v, h), nil, formed),
+			step.ProvideSettingsFiles(v, h, founding.Values, founding.From, formed),
 			step.BackUpReplacedConf(v, h, write.Until),
 			step.Batched(write),
 			step.UnblockStart(v, h),

@@ -2,6 +2,8 @@ package step
 
 import (
 	"bytes"
+	"errors"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,11 +32,15 @@ func makeDirs(v view.View, h string) []plan.Step {
 		step := WithSafeguards(MakeDir(h, dir), EtcdUserExists(h))
 		if d != in.OwnDir() || view.IsSharedHost(v, h) { // others may use it too
 			step.Until = guard.IsDirectory(h, d)
+		} else {
+			step.Until = plan.AnyOf(isSitesConfDir(h, d), step.Until)
 		}
 		steps = append(steps, step)
 	}
 	for _, d := range in.DataDirs() {
-		steps = append(steps, WithSafeguards(MakeDir(h, DataDirectory(v, h, d)), EtcdUserExists(h)))
+		step := WithSafeguards(MakeDir(h, DataDirectory(v, h, d)), EtcdUserExists(h))
+		step.Until = plan.AnyOf(isFormerDataDir(h, d), step.Until)
+		steps = append(steps, step)
 	}
 	if d := view.WorkingDir(in); d != "" {
 		step := MakeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
@@ -43,6 +49,36 @@ func makeDirs(v view.View, h string) []plan.Step {
 		steps = append(steps, step)
 	}
 	return steps
+}
+
+var errDirNotInUse = errors.New("the directory is not in use")
+
+// isSitesConfDir holds when etcd's own directory keeps its owner and mode: it has served a member, or has TLS
+// files that other programs may read, and it is not closed to etcd.
+func isSitesConfDir(h, dir string) plan.Condition {
+	return guard.OnHost(h, func(v view.View, facts host.Facts) error {
+		const groupOrOthersEnter = 0o011
+		l, d := view.LayoutOn(v, h), facts.Dirs[dir]
+		isInDir := func(file string) bool { return path.Dir(file) == dir && slices.Contains(d.Entries, path.Base(file)) }
+		isInUse := view.HasFormerMember(v, h) || slices.ContainsFunc([]string{l.CA, l.Cert, l.Key}, isInDir)
+		mayEnter := l.User == "root" || d.Owner == l.User || d.Mode&groupOrOthersEnter != 0
+		if !d.Exists || !isInUse || !mayEnter {
+			return errDirNotInUse
+		}
+		return nil
+	})
+}
+
+// isFormerDataDir holds when a data directory keeps its group and mode: it has served a member, and etcd owns it.
+func isFormerDataDir(h, dir string) plan.Condition {
+	return guard.OnHost(h, func(v view.View, facts host.Facts) error {
+		const ownerHasAll = 0o700
+		d := facts.Dirs[dir]
+		if !view.HasFormerMember(v, h) || d.Owner != view.LayoutOn(v, h).User || d.Mode&ownerHasAll != ownerHasAll {
+			return errDirNotInUse
+		}
+		return nil
+	})
 }
 
 // DataDirectory returns the owner and mode of a data directory. The user that runs an existing
@@ -119,9 +155,13 @@ func BackUpFile(id plan.StepID, v view.View, h, file, title string, or ...plan.C
 	if !f.Exists || f.Problem != "" || f.Real == "/dev/null" || len(f.Content) == 0 {
 		return nil
 	}
-	step := OnHost(id, title, h,
-		WriteSecretLike(f, to, f.Content),
-		plan.AnyOf(append(or, guard.FileGone(h, file), guard.HasContent(h, to, f.Content))...))
+	step := plan.Step{
+		ID:    id,
+		Title: title,
+		Host:  h,
+		Act:   plan.On{Host: h, Act: WriteSecretLike(f, to, f.Content)}, // not with the access of an earlier copy
+		Until: plan.AnyOf(append(or, guard.FileGone(h, file), guard.HasContent(h, to, f.Content))...),
+	}
 	earlier := files[to]
 	if len(earlier.Content) == 0 || bytes.Equal(earlier.Content, f.Content) {
 		return []plan.Step{step}
@@ -183,8 +223,13 @@ func SetAside(h, dir, stamp string, needs ...plan.Safeguard) plan.Step {
 	return s
 }
 
-// OnHost returns a step that runs an action on a host, and is done when until holds.
+// OnHost returns a step that runs an action on a host, and is done when until holds. A file that the action
+// replaces keeps its owner, group and mode.
 func OnHost(id plan.StepID, title, h string, a host.Act, until plan.Condition, needs ...plan.Safeguard) plan.Step {
+	if w, writes := a.(host.WriteFile); writes {
+		w.KeepAccess = true
+		a = w
+	}
 	return plan.Step{ID: id, Title: title, Host: h, Needs: needs, Act: plan.On{Host: h, Act: a}, Until: until}
 }
 

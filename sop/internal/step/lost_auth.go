@@ -7,23 +7,19 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // AuthToBeLost returns the authentication that is lost with the cluster that is there, or
-// nil if it has none. A cluster that cannot be asked is judged by its last snapshot and
-// by etcd.pass.
+// nil if it has none.
 func AuthToBeLost(v view.View) *view.LostAuth {
 	on, known := view.AuthEnabled(v)
 	if !known {
-		for _, h := range v.Wanted.Hosts {
-			wasOnInSnapshot := v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth
-			if holdsData(v, h.Name) && (guard.PasswordPath(v, h.Name) != "" || wasOnInSnapshot) {
-				on = true
-			}
-		}
+		on = showsSignsOfAuth(v)
 	}
 	if !on {
 		return nil
@@ -31,8 +27,24 @@ func AuthToBeLost(v view.View) *view.LostAuth {
 	return &view.LostAuth{Users: view.ExtrasOf(&v).ObservedAuth.Users}
 }
 
-// recordAuth is the stage that records the users of a cluster before it is stopped.
-func recordAuth(v view.View) []plan.Stage {
+// showsSignsOfAuth judges a cluster that cannot be asked: by etcd.pass, by its last snapshot, or else by the
+// passwords of root and of its clients.
+func showsSignsOfAuth(v view.View) bool {
+	hasPasswordFile := func(h inventory.Host) bool { return guard.PasswordPath(v, h.Name) != "" }
+	lacksLogin := func(c plan.ClientCredentials) bool { return plan.LacksLogin(v, c) }
+	switch {
+	case v.Admin.ClusterID == 0 && len(guard.HostsWithEtcd(v)) == 0:
+		return false
+	case slices.ContainsFunc(v.Wanted.Hosts, hasPasswordFile), v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth:
+		return true
+	case health.CreateUnfinished(v), slices.ContainsFunc(plan.ClientLogins(v), lacksLogin):
+		return false
+	}
+	return v.Wanted.RootPassword != ""
+}
+
+// RecordAuth is the stage that records the users of a cluster before it is stopped.
+func RecordAuth(v view.View) []plan.Stage {
 	lost := AuthToBeLost(v)
 	if lost == nil {
 		return nil

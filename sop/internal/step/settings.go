@@ -85,22 +85,25 @@ func refuseUnusable(v view.View, name, format string, args ...any) error {
 	}.Build()
 }
 
-// NewClusterSafeguards are the safeguards on the settings of a new cluster.
-func NewClusterSafeguards(v view.View) []plan.Safeguard {
-	needs := []plan.Safeguard{InventorySettingsValid()}
+// NewClusterSafeguards are the safeguards on the settings of the new cluster with a token. They judge the View
+// that the plan is made from, because the former members are gone before the new ones are configured.
+func NewClusterSafeguards(v view.View, token string) (needs []plan.Safeguard) {
 	for _, name := range guard.ReachableHostNames(v) {
-		if wanted, _ := plan.WantedSettings(v, name); len(wanted) == 0 {
-			continue
+		founding := plan.FoundingSettings(v, name, token)
+		if wanted, _ := plan.WantedSettings(v, name); len(wanted) > 0 {
+			s := InventorySettingsValid()
+			s.Holds = func(view.View) error {
+				return cmp.Or(checkSettingsUsable(v, name, founding.Values), checkSettingsFit(v, name, founding))
+			}
+			needs = append(needs, s)
 		}
-		s := InventorySettingsValid()
-		s.Holds = func(v view.View) error {
-			values := plan.FoundingSettings(v, name)
-			return cmp.Or(
-				checkSettingsUsable(v, name, values),
-				checkSettingsFit(v, name, plan.CarriedSettings{Values: values}),
-			)
+		isConfigured := view.InstallationOn(v, name).Next.Values["initial-cluster-token"] == token
+		if !isConfigured && len(founding.From)+len(founding.Unknown) > 0 {
+			s := acceptsSettings(name, func(view.View) plan.CarriedSettings { return founding })
+			holds := s.Holds
+			s.Holds = func(view.View) error { return holds(v) }
+			needs = append(needs, s)
 		}
-		needs = append(needs, s)
 	}
 	return needs
 }

@@ -15,7 +15,8 @@ func lifecycleTargets() []Declaration {
 		Flags: append(procedureFlags(
 			clean(),
 			etcdSafeguard(),
-			boolean("auth").about("enable authentication in the new cluster"),
+			boolean("auth").about("enable authentication in the new cluster").
+				more("A rebuild keeps authentication on without this flag; `-auth=false` turns it off"),
 		), confirm()),
 		Examples: []string{
 			"etcdrill createCluster -plan",
@@ -69,10 +70,12 @@ func buildCreateCluster(_ context.Context, b Builder) (plan.Procedure, error) {
 	if err != nil {
 		return nil, err
 	}
+	auth := b.Override("auth")
 	p := procedure.CreateCluster{
 		Clean:     b.Override("clean"),
 		Safeguard: b.Override("safeguard"),
-		Auth:      b.Bool("auth"),
+		Auth:      auth != nil && *auth,
+		NoAuth:    auth != nil && !*auth,
 		Waive:     b.List("waive"),
 		Token:     token,
 		Stamp:     b.stamp(),

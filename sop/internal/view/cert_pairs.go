@@ -49,6 +49,8 @@ func ConfiguredPairs(v View, h string) []KeyPair {
 	values := in.Next.Values
 	if r := v.Admin.Restoring; r != nil && !r.Done && r.Settings[h] != nil { // the configuration may be set aside
 		values = r.Settings[h]
+	} else if IsRebuilt(v, h) {
+		values = DiscoveryOn(v, h).Values
 	}
 	pairs := []KeyPair{{h, ServerRole, in.Cert, in.Key}}
 	for _, role := range SeparateRoles {
@@ -92,8 +94,11 @@ func ManagedPairs(v View, h string) []KeyPair {
 // what an earlier member has left there.
 func HasOwnTLSFiles(v View, h string) bool {
 	m, _ := v.At(h)
-	return m.Started() || v.extras.Recovering
+	return m.Started() || v.extras.Recovering || IsRebuilt(v, h)
 }
+
+// IsRebuilt reports whether the run creates a cluster, and a host has the files of a former member.
+func IsRebuilt(v View, h string) bool { return v.extras.Founding && HasFormerMember(v, h) }
 
 // certSiblings returns the hosts whose TLS files are the model for those of h.
 func certSiblings(v View, h string) (hosts []string) {

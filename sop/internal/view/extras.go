@@ -32,6 +32,7 @@ type Extras struct {
 	WaivedSafeguards []string
 	// Recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
 	Recovering bool
+	Founding   bool // see plan.ProcedureTraits.Founds
 	Restoring  bool // the procedure is a restore
 	// OwnRevisions changed only etcdrill's lock or its probes; see observe.Observer.FindOwnRevisions.
 	OwnRevisions []int64

@@ -280,5 +280,11 @@ const (
 	KubeletUnit     = "kubelet.service"
 )
 
+// HasFormerMember reports whether a host has the configuration of a member, or the copy that was kept of one.
+func HasFormerMember(v View, name string) bool {
+	found := DiscoveryOn(v, name)
+	return found != nil && found.Own()
+}
+
 // DiscoveryOn returns what was last found of the installation on a host, or nil.
 func DiscoveryOn(v View, name string) *Discovery { return HostOrZero(v, name).extras.FoundInstallation }

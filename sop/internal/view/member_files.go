@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -67,20 +68,48 @@ func DefaultOwnedFile(f File) config.OwnedFile {
 	return config.OwnedFile{}
 }
 
-// OwnedFileOn returns a file's path, owner and mode on a host.
+// OwnedFileOn returns a file's path, owner and mode on a host. The latter are those that the file has, or had
+// before it was removed. A new configuration gets those of a sibling's.
 func OwnedFileOn(v View, name string, f File) config.OwnedFile {
 	in := InstallationOn(v, name)
 	o := in.Place(DefaultOwnedFile(f))
-	if f != Conf {
-		return o
+	if f == Conf {
+		if like, ok := in.Template.File(o.Path); ok {
+			o.Owner, o.Group, o.Mode = LocalOwner(in, name, like.Owner), LocalOwner(in, name, like.Group), like.Mode
+		} else if in.Form == config.Flags {
+			o.Owner, o.Group = "root", "root"
+		}
+		o.Secret = in.Form != config.YAML // it may have other programs' variables
 	}
-	if like, ok := in.Template.File(o.Path); ok {
-		o.Owner, o.Group, o.Mode = LocalOwner(in, name, like.Owner), LocalOwner(in, name, like.Group), like.Mode
-	} else if in.Form == config.Flags {
-		o.Owner, o.Group = "root", "root"
+	files := HostOrZero(v, name).Facts.Files
+	own := files[o.Path]
+	if !own.Exists {
+		own = files[config.KeptPath(o.Path)]
 	}
-	o.Secret = in.Form != config.YAML // it may have other programs' variables
+	isKnown := own.Exists && own.Owner != "" && own.Real != "/dev/null" // that is a masked unit
+	isUnusable := f == Conf && in.Form == config.YAML && IsClosedTo(in.User, own)
+	if isKnown && !isUnusable {
+		o.Owner, o.Group, o.Mode = own.Owner, own.Group, own.Mode
+	}
 	return o
+}
+
+// IsClosedTo reports whether a user cannot read a file, whatever groups and ACLs there are.
+func IsClosedTo(user string, f host.File) bool {
+	const ownerReads, groupOrOthersRead = 0o400, 0o044
+	switch {
+	case !f.Exists, user == "root":
+		return false
+	case user == f.Owner:
+		return f.Mode&ownerReads == 0
+	}
+	return f.Mode&groupOrOthersRead == 0
+}
+
+// ConfIsClosedToEtcd reports whether etcd cannot read its configuration file. systemd reads the other forms as root.
+func ConfIsClosedToEtcd(v View, name string) bool {
+	l := LayoutOn(v, name)
+	return l.Form == config.YAML && IsClosedTo(l.User, HostOrZero(v, name).Facts.Files[l.Conf])
 }
 
 // ConfName names a member's configuration in a step's title.

@@ -176,7 +176,17 @@ func (c Cluster) completeLayout(n *node, siblings []*node) {
 		c.adopt(n)
 	case n.in.Origin == FromInventory && n.Reading.Own():
 		n.in.Unit = n.Reading.Unit // a second unit would compete for the ports
+		if n.formerFilesFit() {
+			n.in.Template = n.Reading.Template
+		}
 	}
+}
+
+// formerFilesFit reports whether the unit of a host's former member can start the one that the inventory describes.
+func (n *node) formerFilesFit() bool {
+	was, is := n.Reading, n.in
+	hasSameProgram := was.Binary == is.Binary && was.User == is.User
+	return hasSameProgram && was.Conf == is.Conf && was.Form == is.Form && was.DataDir == is.DataDir
 }
 
 // finish adds the host's settings, and what follows from its layout.

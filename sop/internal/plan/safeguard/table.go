@@ -429,7 +429,7 @@ var topics = []struct {
 			"or its peer URL, or if the run cannot go on while it has the member stopped. The change is then rolled back on that member",
 	}, {
 		Name: "same-settings",
-		Checks: "refuses to add or restore a member if the existing members have different settings, or if etcdrill " +
+		Checks: "refuses to add, restore or rebuild a member if the existing members have different settings, or if etcdrill " +
 			"cannot copy their settings. It also compares the files that the settings name. Settings for logs, " +
 			"metrics and a member's own resources may differ",
 		Risk: "the member gets the most frequent value of each setting that can be read and written, and may treat " +
@@ -558,7 +558,8 @@ var topics = []struct {
 		Name: "clients-accepted",
 		Checks: "stops the run and rolls the change back if a known client worked before a change, and fails after " +
 			"it. This is checked after a member has changed, and after authentication is enabled. The safeguard also " +
-			"refuses a restart or a removal if Patroni's user cannot read Patroni's TLS files",
+			"refuses a restart or a removal if Patroni's user cannot read Patroni's TLS files, and a rebuild if the new " +
+			"cluster would reject a client",
 		Risk: "the change stays, and the failing clients cannot use the changed members; Patroni demotes its primary " +
 			"when it can use none",
 		ByHand: show.Call(advice.StatusAsRoot()),

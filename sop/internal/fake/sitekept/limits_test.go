@@ -1,0 +1,136 @@
+package sitekept
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
+)
+
+// These tests are about what the generated tasks do not reach: interruptions, overrides and refusals.
+
+func onSite(t *testing.T, s site, f func(g *fake.Rig)) {
+	t.Helper()
+	t.Parallel()
+	fake.InFakeTime(t, len(members), func(g *fake.Rig) {
+		s.build(g)
+		f(g)
+	})
+}
+
+// pigstySite has Pigsty's layout, and a key that only etcd reads.
+func pigstySite(check clientCheck, logins bool) site {
+	s := generate(0)
+	s.Check, s.Logins = check, logins
+	s.Key = access{"etcd", "etcd", 0o600}
+	return s
+}
+
+func TestAnInterruptedRebuildKeepsItToo(t *testing.T) {
+	s := pigstySite(noCertificate, true)
+	s.OwnTuning = map[string]string{"log-level": "debug"}
+	for _, step := range []plan.StepID{plan.StepRemoveConfig, plan.StepForgetClusterID, plan.StepWriteConfig, plan.StepSetStateExisting} {
+		t.Run(string(step), func(t *testing.T) {
+			killed := task{do: func(g *fake.Rig) {
+				first := g.AsRoot()
+				first.On = func(r journal.Record) {
+					if r.StepID == step && r.State == journal.Answered {
+						first.Dead.Store(true)
+					}
+				}
+				_, err := first.Do(rebuild(g))
+				require.ErrorIs(g.T, err, fake.ErrKilled)
+				time.Sleep(time.Minute)
+				again, _ := procedure.ResumeCreate(rebuild(g), first.Site.StateDir().History(), time.Now())
+				run(g, again)
+			}}
+			onSite(t, s, func(g *fake.Rig) { killed.check(g, s) })
+		})
+	}
+}
+
+func TestTheInventoryOverridesInARebuild(t *testing.T) {
+	onSite(t, pigstySite(ownCA, false), func(g *fake.Rig) {
+		want := settingsOf(g, members)
+		g.Ask("etcd_election_timeout: 4000")
+		run(g, rebuild(g))
+		for _, values := range want {
+			values[plan.ElectionSetting] = "4000"
+		}
+		require.Equal(g.T, want, settingsOf(g, members))
+	})
+}
+
+func TestARebuildLocksNoClientOut(t *testing.T) {
+	const otherCA = "/etc/etcd/other.crt"
+	for name, c := range map[string]struct {
+		check     clientCheck
+		variables string
+		auth      bool
+		why       string
+	}{
+		"a client CA": {noCertificate, "etcd_extra_config: {trusted-ca-file: " + config.CAPath + "}", false, "no client certificate"},
+		"another CA":  {ownCA, "etcd_extra_config: {trusted-ca-file: " + otherCA + "}", false, "no CA in " + otherCA},
+		"no gateway":  {ownCA, "etcd_extra_config: {enable-grpc-gateway: false}", false, "enable-grpc-gateway"},
+		"no TLS":      {ownCA, "etcd_scheme: http", false, "it uses TLS"},
+		"logins":      {ownCA, "", true, "no user and password"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, pigstySite(c.check, false), func(g *fake.Rig) {
+				for _, name := range members {
+					g.PutFile(name, otherCA, g.FileOn(fake.InfraHost, callerOtherCert))
+				}
+				g.Ask(c.variables)
+				p := rebuild(g)
+				p.Auth = c.auth
+				require.Contains(g.T, g.Refusal(g.AsRoot(), p, safeguard.ClientsAccepted).Found, c.why)
+			})
+		})
+	}
+}
+
+func TestARebuildNeedsRootsPasswordOrConsent(t *testing.T) {
+	onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
+		g.WipeData(members...)
+		require.Contains(g.T, g.Refusal(g.Operator(), rebuild(g), safeguard.RootPassword).Hint, "-auth=false")
+		p := rebuild(g)
+		p.NoAuth = true
+		g.Must(p)
+		require.False(g.T, g.Etcd().Auth)
+	})
+}
+
+func TestOnlyRootsKeyIsGivenToEtcd(t *testing.T) {
+	onSite(t, pigstySite(ownCA, false), func(g *fake.Rig) {
+		add, m := procedure.AddMember{Host: fake.Hosts[3]}, g.World.Machines[fake.Hosts[3]]
+		lay(m, config.ServerKeyPath, access{"root", "postgres", 0o640}, []byte("PostgreSQL's"))
+		_, err := g.Operator().Do(add)
+		require.ErrorContains(g.T, err, "Another program may use it")
+		require.Equal(g.T, "PostgreSQL's", m.Text(config.ServerKeyPath))
+
+		lay(m, config.ServerKeyPath, access{"root", "root", 0o600}, []byte("left over"))
+		run(g, add)
+		require.True(g.T, m.CanRead("etcd", config.ServerKeyPath))
+	})
+}
+
+func TestARenewalNamesTheOtherUsersOfACertificate(t *testing.T) {
+	s := pigstySite(ownCA, false)
+	s.Key = access{"root", sharedGroup, 0o640}
+	onSite(t, s, func(g *fake.Rig) {
+		g.World.Machines[members[1]].Replace(config.PatroniPath, "ssl_cert_file: "+config.ServerCertPath, "ssl_cert_file: /pg/own.crt")
+		p := procedure.RotateCerts{Since: time.Now()}
+		ending := strings.Join(strings.Fields(g.Ending(p)), " ")
+		require.Regexp(g.T, "PostgreSQL on .* keeps the old certificate until it is reloaded", ending)
+		require.Contains(g.T, ending, members[0])
+		require.NotContains(g.T, ending, members[1])
+	})
+}
