@@ -200,7 +200,11 @@ func wantedCAFile(v view.View, name string) []byte {
 	var others [][]byte
 	first := true
 	for _, h := range from {
-		switch held := view.HostOrZero(v, h).Facts.Files[view.LayoutOn(v, h).CA].Content; {
+		file := view.LayoutOn(v, h).CA
+		if view.IsRebuilt(v, h) { // the inventory may give the new member another path
+			file = view.DiscoveryOn(v, h).CA
+		}
+		switch held := view.HostOrZero(v, h).Facts.Files[file].Content; {
 		case !view.TrustsCA(v, held):
 		case first:
 			others, first = plan.OtherCAs(v, held), false

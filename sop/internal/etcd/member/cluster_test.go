@@ -270,6 +270,14 @@ func TestWhetherAHostNeedsCertificates(t *testing.T) {
 	require.True(t, three().add(variable("etcd_scheme", "https")).last().TLS, "the inventory asks for TLS")
 }
 
+func TestACopyOfAUnitHasNoAliasOfTheOriginal(t *testing.T) {
+	withAlias := file(unitFile, envUnit+"[Install]\nAlias=etcd2.service\nWantedBy=multi-user.target\n")
+	row := viewtest.RowsOf(t, func(s *site) string { return string(s.last().Template.Unit.Content) })
+	row("under the same name", three(withAlias).add(), envUnit+"[Install]\nAlias=etcd2.service\nWantedBy=multi-user.target\n")
+	row("under another name", three(withAlias).add(variable("etcd_systemd_unit", "shop.service")),
+		envUnit+"[Install]\nWantedBy=multi-user.target\n")
+}
+
 func TestFilesOfANewHost(t *testing.T) {
 	row := viewtest.RowsOf(t, func(s *site) string {
 		in := s.last()

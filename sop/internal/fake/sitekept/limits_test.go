@@ -1,6 +1,7 @@
 package sitekept
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +106,33 @@ func TestARebuildNeedsRootsPasswordOrConsent(t *testing.T) {
 		p.NoAuth = true
 		g.Must(p)
 		require.False(g.T, g.Etcd().Auth)
+	})
+}
+
+func TestARebuildAfterTheLossOfTheCA(t *testing.T) {
+	s := pigstySite(ownCA, false)
+	s.PeerPair = false
+	onSite(t, s, func(g *fake.Rig) {
+		g.Write(fake.InventoryText(len(members), "", "")) // no client has the new CA yet
+		g.WipeData(members...)
+		require.NoError(g.T, os.RemoveAll(string(g.PKI())))
+		for _, name := range members {
+			delete(g.World.Machines[name].Files, config.CAPath)
+		}
+		run(g, rebuild(g))
+		require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
+	})
+}
+
+func TestARebuildInPigstysLayoutAdmitsTheSameCallers(t *testing.T) {
+	s := pigstySite(twoCAs, false)
+	s.Layout = layouts[1]
+	onSite(t, s, func(g *fake.Rig) {
+		admitted := admittedBy(g, members[0])
+		g.Write(fake.WithPostgres(len(members), nil, map[string][]string{"pg-test": s.postgresHosts()}))
+		run(g, rebuild(g))
+		require.Equal(g.T, config.CAPath, g.Conf(members[0]).CAFile)
+		require.Equal(g.T, admitted, admittedBy(g, members[0]))
 	})
 }
 
