@@ -66,6 +66,9 @@ type Procedure = plan.Procedure
 //	    settings that the action takes from the inventory. So rewording the title of a built-in step
 //	    does not change the digest. Nor does it depend on which steps are already satisfied, since a
 //	    rerun changes that, or on the timestamps and tokens that each run generates.
+//
+//	    It also covers the settings that a start or a reload brings into effect. It is empty if some of those, or some
+//	    steps, are known only to root, and the View was observed without root.
 //	Empty() bool
 //	    Empty reports whether there is nothing to do.
 //	Objections(v View, names ...string) []*Refusal

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -45,8 +46,12 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 		fmt.Fprint(s.Stdout, s.planText(plan, v), patch, s.planEnding(plan, v))
 		fmt.Fprint(s.Stderr, s.resolutionText(p, res, plan.Objections(v, r.Waive...)))
 	}
-	if e := s.call.Text("expect"); e != "" && e != hash {
-		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, e, hash))
+	switch reviewed := s.call.Text("expect"); {
+	case reviewed == "", reviewed == hash:
+	case hash == "":
+		return failed(errors.New("-expect cannot be checked, because only root can read a part of this plan; add -sudo"))
+	default:
+		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, reviewed, hash))
 	}
 	return dryRunRefusal(p, plan.Objections(v, r.Waive...))
 }
@@ -83,7 +88,9 @@ func (s *session) planEnding(plan sop.Plan, v sop.View) string {
 	if plan.Consent != nil {
 		fmt.Fprintf(&b, "consent: %s\n", plan.Consent.ByHand(s.command))
 	}
-	fmt.Fprintf(&b, "reviewed: %s -expect=%s\n", s.command, plan.Digest(v))
+	if hash := plan.Digest(v); hash != "" {
+		fmt.Fprintf(&b, "reviewed: %s -expect=%s\n", s.command, hash)
+	}
 	return b.String()
 }
 

@@ -2,15 +2,12 @@ package engine
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -76,36 +73,4 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []advice.N
 		}
 	}
 	return warnings
-}
-
-// leavingVoters returns the hosts of the running voters that a plan removes without checking
-// their clients itself.
-func leavingVoters(pl plan.Plan, v view.View) (hosts []string) {
-	for _, s := range pl.Steps() {
-		m, removes := voterRemovedBy(v, s.Act)
-		checked := slices.ContainsFunc(s.Needs, func(n plan.Safeguard) bool { return n.Name == safeguard.StaleClients })
-		if removes && !checked && v.Alive(m) {
-			hosts = append(hosts, v.HostOf(m))
-		}
-	}
-	return hosts
-}
-
-// voterRemovedBy returns the voter that an action removes, if it is still listed.
-func voterRemovedBy(v view.View, a plan.Act) (view.Member, bool) {
-	e, _ := a.(plan.Expel) // no member has the ID 0
-	m, listed := v.ByID(e.ID)
-	return m, listed && !m.Learner
-}
-
-// withStaleClientWarnings warns of unknown clients that are connected only to a member that is removed.
-func withStaleClientWarnings(pl plan.Plan, v view.View) plan.Plan {
-	for _, name := range leavingVoters(pl, v) {
-		if found := step.ClientsOnlyOn(v, name, false); len(found) > 0 {
-			plan.Warn(&pl, v, advice.NoteOn(name, "these clients are connected only to "+
-				"the member on %s, and etcdrill does not update them: %s; "+
-				"they lose access unless they have the endpoint of another member", name, strings.Join(found, ", ")))
-		}
-	}
-	return pl
 }

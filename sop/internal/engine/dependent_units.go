@@ -17,7 +17,7 @@ import (
 )
 
 // systemd passes a stop or a restart of etcd on to the units that depend on it. No action may take
-// Patroni, PostgreSQL or vip-manager down in that way.
+// Patroni, PostgreSQL or vip-manager down in that way, or leave any other service stopped.
 
 // removesEtcdUnit reports whether an action keeps etcd's unit from starting again.
 func removesEtcdUnit(v view.View, a plan.Act) bool {
@@ -42,6 +42,8 @@ type unitEffect struct {
 	host         string
 	stops        bool // at least for a restart
 	blocksStarts bool
+	// cutsOff is set if a healthy member stops, and systemd does not start those units with it again.
+	cutsOff bool
 }
 
 // unitEffects leaves out the hosts on which nothing depends on etcd.
@@ -63,6 +65,8 @@ func unitEffects(pl plan.Plan, v view.View, acts ...plan.Act) (all []unitEffect)
 		}
 		all[i].stops = all[i].stops || stops
 		all[i].blocksStarts = all[i].blocksStarts || blocksStarts
+		isStop := plan.KindOf(a) == plan.ActStopEtcd || plan.KindOf(a) == plan.ActRemoveMember
+		all[i].cutsOff = all[i].cutsOff || (isStop && isHealthyVoter(v, name))
 	}
 	return all
 }
@@ -90,11 +94,14 @@ func (u unitEffect) describe(d guard.Dependency, selects func(guard.DependentUni
 
 // isProtected reports whether harm to a unit is refused. An outage has to be repaired, or was asked for,
 // so only a running primary counts then.
-func isProtected(pl plan.Plan, v view.View, name string, unit guard.DependentUnit) bool {
-	if !isOutage(pl, v) {
-		return unit.Role != guard.RunsOther
+func (u unitEffect) isProtected(pl plan.Plan, v view.View, unit guard.DependentUnit) bool {
+	switch {
+	case isOutage(pl, v):
+		return unit.Role == guard.RunsDatabase && unit.Runs && primaryMayNeed(pl, v, u.host, unit.Name)
+	case unit.Role == guard.RunsOther:
+		return u.cutsOff && unit.Runs && path.Ext(unit.Name) == ".service"
 	}
-	return unit.Role == guard.RunsDatabase && unit.Runs && primaryMayNeed(pl, v, name, unit.Name)
+	return true
 }
 
 // primaryMayNeed reports whether a running primary may stop with a unit, while etcd is away. A
@@ -123,7 +130,7 @@ func dependentsSurvive(pl plan.Plan, acts ...plan.Act) plan.Safeguard {
 		var harmful []guard.Dependency
 		var found []string
 		for _, effect := range unitEffects(pl, v, acts...) {
-			counts := func(u guard.DependentUnit) bool { return isProtected(pl, v, effect.host, u) }
+			counts := func(u guard.DependentUnit) bool { return effect.isProtected(pl, v, u) }
 			for _, d := range guard.DependenciesOn(v, effect.host) {
 				if harm := effect.describe(d, counts); harm != "" {
 					harmful = append(harmful, d)
@@ -136,7 +143,7 @@ func dependentsSurvive(pl plan.Plan, acts ...plan.Act) plan.Safeguard {
 			refusals = append(refusals, plan.RefusalSpec{
 				Host:   d.Host,
 				Found:  found[i],
-				Needed: "units of Patroni, PostgreSQL and vip-manager that run without the etcd on their own host",
+				Needed: "services that run without the etcd on their own host",
 				Hint:   guard.FixDependencies(harmful),
 			}.Build())
 		}
@@ -160,7 +167,7 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 	}
 	for _, effect := range unitEffects(pl, v, acts...) {
 		isOnlyNamed := func(u guard.DependentUnit) bool {
-			return path.Ext(u.Name) != ".target" && !isProtected(pl, v, effect.host, u)
+			return path.Ext(u.Name) != ".target" && !effect.isProtected(pl, v, u)
 		}
 		for _, d := range guard.DependenciesOn(v, effect.host) {
 			if harm := effect.describe(d, isOnlyNamed); harm != "" {

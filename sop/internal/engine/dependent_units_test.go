@@ -59,6 +59,8 @@ func TestWhatGoesDownWithEtcd(t *testing.T) {
 			unit("db.target"), fake.Dependent(config.PatroniUnit, "PartOf=db.target"))
 		row("only a target", silent, replica, restart, unit("db.target"))
 		row("an exporter", named, replica, restart, unit("postgres_exporter.service"))
+		row("a service that a stop leaves down", refused, replica, acts{stopOn(replica)}, unit("app.service"))
+		row("a timer that a stop leaves down", named, replica, acts{stopOn(replica)}, unit("backup.timer"))
 		row("a restart beside a stopped Patroni", silent, replica, restart, stopped)
 		row("a stopped Patroni loses the unit", refused, replica, acts{removeUnit}, stopped)
 		row("a stopped Patroni, and etcd loses its file", refused, replica, acts{remove(config.ConfPath)}, stopped)

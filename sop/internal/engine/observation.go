@@ -88,7 +88,7 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 	if emptied := emptiedBy(v, plan.PendingSteps(pl, v)); !e.replacesCluster() && e.ClusterRemains(v, emptied...) {
 		v = s.CheckWrites(ctx, v, emptied)
 	}
-	if len(leavingVoters(pl, v)) > 0 {
+	if len(departuresOf(pl, v)) > 0 {
 		v = s.ListCallers(ctx, v)
 	}
 	var probing sync.WaitGroup

@@ -72,9 +72,9 @@ func planRules() []planRule {
 		apply:         withBinaryWarnings,
 		notInRollback: onlyWarns,
 	}, {
-		name:          "clients of a removed member",
-		apply:         forAnyProcedure(withStaleClientWarnings),
-		notInRollback: "a rollback removes no member",
+		name:          "clients of a member that leaves or stays down",
+		apply:         forAnyProcedure(withClientsKept),
+		notInRollback: "a rollback removes no member, and starts each one that it stops",
 	}, {
 		name:          "kube-apiserver",
 		apply:         withAPIServerWarning,
@@ -94,8 +94,8 @@ func planRules() []planRule {
 		notInRollback: onlyWarns,
 	}, {
 		name:          "protections in the inventory",
-		apply:         forAnyProcedure(withProtectionWarnings),
-		notInRollback: onlyWarns,
+		apply:         forAnyProcedure(withProtectionsKept),
+		notInRollback: "a rollback does not edit the inventory",
 	}, {
 		name:          "damaged journals",
 		apply:         forAnyProcedure(withJournalDamage),
@@ -137,6 +137,11 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withoutBlindStops),
 		after:         []string{"data"}, // which may ask for consent
 		notInRollback: "a change is recorded only for a member that answered, and it may be why the member is silent",
+	}, {
+		name:          "what a start brings into effect",
+		apply:         forAnyProcedure(withActivations),
+		after:         []string{"shared certificates"},
+		notInRollback: "it is only for the digest, and a rollback has none",
 	}, {
 		name:          "inventory",
 		apply:         withInventorySafeguards,

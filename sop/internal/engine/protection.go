@@ -29,16 +29,25 @@ func (p protection) isOn(h inventory.Host) bool {
 	return h.IsSet(p.variable) && !slices.Contains(opposites, strings.ToLower(fmt.Sprint(h.Vars[p.variable])))
 }
 
-// withProtectionWarnings names each protection that only the hosts have that a plan takes out of the inventory.
-func withProtectionWarnings(pl plan.Plan, v view.View) plan.Plan {
+// withProtectionsKept refuses a plan that takes the last hosts with a protection out of the inventory.
+func withProtectionsKept(pl plan.Plan, v view.View) plan.Plan {
 	for _, p := range protections {
 		if slices.ContainsFunc(v.Wanted.Hosts, p.isOn) && !slices.ContainsFunc(entriesAfter(pl, v), p.isOn) {
-			plan.WarnOfFollowUp(&pl, v, advice.Notef("only hosts that leave have %[1]s: %[2]t, "+
-				"so it no longer protects the "+
-				"cluster afterwards; set %[1]s: %[2]t in the vars of group %[3]s", p.variable, p.value, v.Wanted.Name))
+			pl.Needs = append(slices.Clip(pl.Needs), p.isLost())
 		}
 	}
 	return pl
+}
+
+func (p protection) isLost() plan.Safeguard {
+	setting := fmt.Sprintf("%s: %t", p.variable, p.value)
+	return plan.Waivable(plan.Check(safeguard.ProtectionKept, func(v view.View) error {
+		return plan.RefusalSpec{
+			Found:  "only hosts that leave have " + setting + ", so it would no longer protect the cluster",
+			Needed: "a protection that stays in the inventory",
+			Hint:   advice.Say("set " + setting + " in the vars of group " + v.Wanted.Name + ", then run the same command again"),
+		}.Build()
+	}))
 }
 
 // entriesAfter returns the group's hosts after a plan's edits.

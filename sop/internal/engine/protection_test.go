@@ -1,13 +1,12 @@
 package engine_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
@@ -24,7 +23,7 @@ func TestProtectionMovesWithTheCluster(t *testing.T) {
 	})
 }
 
-func TestLostProtectionIsNamed(t *testing.T) {
+func TestLostProtectionIsRefused(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
@@ -52,10 +51,9 @@ func TestLostProtectionIsNamed(t *testing.T) {
 			op.Site.Edit = c.edit
 			pl, v, err := op.Runner.Explain(g.T.Context(), c.procedure)
 			require.NoError(t, err, c.name)
-			for _, said := range [][]string{pl.Warnings, advice.NoteStrings(engine.FollowUps(c.procedure, pl, v))} {
-				text := strings.Join(said, "\n")
-				require.Equal(t, c.lost != "", strings.Contains(text, "only hosts that leave have "+c.lost), "%s: %s", c.name, text)
-			}
+			text := fmt.Sprint(pl.Objections(v))
+			require.Equal(t, c.lost != "", strings.Contains(text, "only hosts that leave have "+c.lost), "%s: %s", c.name, text)
+			require.NotContains(t, fmt.Sprint(pl.Objections(v, safeguard.ProtectionKept)), "only hosts that leave", c.name)
 		}
 	})
 }

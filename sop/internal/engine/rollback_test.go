@@ -408,18 +408,3 @@ func TestResumedRollbackChecksTheHosts(t *testing.T) {
 		requireRolledBack(g, before)
 	})
 }
-
-func TestRemovalWarnsOfUnknownClients(t *testing.T) {
-	testenv.Slow(t)
-	for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[1], Stamp: "20260102T150405Z"}, procedure.ReplaceMember{Old: fake.Hosts[1], New: fake.Hosts[4], Stamp: "20260102T150405Z"}} {
-		fake.InFakeTime(t, 4, func(g *fake.Rig) {
-			g.UpWith()
-			g.World.Machines[fake.Hosts[0]].Callers = []string{"10.10.10.51:4000"}
-			g.World.Machines[fake.Hosts[1]].Callers = []string{"10.10.10.50:4000", "10.10.10.51:4001"}
-			op := g.Operator()
-			_, err := op.Do(p)
-			require.NoError(t, err)
-			require.Contains(t, op.Transcript(), "connected only to the member on "+fake.Hosts[1]+", and etcdrill does not update them: 10.10.10.50 (1 connection);")
-		})
-	}
-}

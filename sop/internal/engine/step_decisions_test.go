@@ -180,7 +180,7 @@ func TestRemovalNeedsAProbeWrite(t *testing.T) {
 	row("a learner", Voters(3).Learner(C), false)
 	row("a member that is gone", Voters(3).Unlist(C), false)
 	row("during an alarm", Voters(3).NoSpace(), false)
-	require.Empty(t, leavingVoters(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3).Learner(C).View()), "a learner has no clients")
+	require.Empty(t, departuresOf(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3).Learner(C).View()), "a learner has no clients")
 	_, removes := voterRemovedBy(Voters(3).Unlist(C).View(), plan.Expel{ID: IDOf(C)})
 	require.False(t, removes)
 }

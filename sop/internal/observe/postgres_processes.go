@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -16,14 +17,14 @@ func (s *Observer) readPostgresProcesses(ctx context.Context, on host.Host, h vi
 	isSettled := func(i clients.PatroniInstance) bool {
 		report, _ := view.InstanceStatus(v, h, i) // it is zero without an answer
 		mayBeOfOther := report.Name != "" && report.Name != i.Name
-		hasNothingToRead := i.DataDir == "" && i.MainPID(h.Facts) == 0
+		hasNothingToRead := i.DataDir == "" && i.MainPID(h.Facts) == 0 && i.Unreadable == nil
 		return hasNothingToRead || (!activity.NeedsProcesses(report) && !mayBeOfOther)
 	}
 	instances := slices.DeleteFunc(view.PatroniInstances(h), isSettled)
 	if !h.Reachable() || len(instances) == 0 {
 		return h
 	}
-	q := processesQuestion(h, instances, false)
+	q := processesQuestion(v, h, instances, false)
 	limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
 	defer stop()
 	facts, _ := on.Look(limited, q) // the activity may stay unknown then
@@ -49,7 +50,7 @@ func (s *Observer) MeasureProgress(ctx context.Context, v view.View) view.View {
 	hosts := slices.Clone(v.Hosts)
 	s.ForEachHost(ctx, len(slow), func(at int) {
 		n := slow[at]
-		q := processesQuestion(hosts[n], instances[n], true)
+		q := processesQuestion(v, hosts[n], instances[n], true)
 		facts, _ := s.QueryHost(ctx, v, hosts[n].Name, q) // the earlier result stays then
 		hosts[n] = withProcesses(hosts[n], instances[n], facts)
 	}, func(int) {})
@@ -57,9 +58,13 @@ func (s *Observer) MeasureProgress(ctx context.Context, v view.View) view.View {
 	return v
 }
 
-func processesQuestion(h view.HostView, instances []clients.PatroniInstance, measuresProgress bool) (q host.Question) {
+func processesQuestion(v view.View, h view.HostView, instances []clients.PatroniInstance, measuresProgress bool) (q host.Question) {
+	declared, _ := v.Wanted.PostgresOn(h.Name)
 	for _, i := range instances {
 		instance := activity.Instance{DataDir: i.DataDir, User: i.RunsAs, PatroniPID: i.MainPID(h.Facts)}
+		if len(view.PatroniInstances(h)) == 1 {
+			instance.ClusterName = cmp.Or(i.Scope, declared.Cluster)
+		}
 		q.Trials = append(q.Trials, instance.Trial(measuresProgress))
 	}
 	return q

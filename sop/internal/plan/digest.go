@@ -20,7 +20,13 @@ import (
 // settings that the action takes from the inventory. So rewording the title of a built-in step
 // does not change the digest. Nor does it depend on which steps are already satisfied, since a
 // rerun changes that, or on the timestamps and tokens that each run generates.
+//
+// It also covers the settings that a start or a reload brings into effect. It is empty if some of those, or some
+// steps, are known only to root, and the View was observed without root.
 func (p Plan) Digest(v view.View) string {
+	if slices.ContainsFunc(p.Steps(), needsRootForDigest) {
+		return ""
+	}
 	var b strings.Builder
 	fmt.Fprintln(&b, view.ID(v.ClusterID()))
 	for _, stage := range p.Stages {
@@ -36,6 +42,16 @@ func (p Plan) Digest(v view.View) string {
 		text = strings.ReplaceAll(text, p.Stamp, "STAMP")
 	}
 	return Digest(stampPattern.ReplaceAllString(text, "STAMP"))
+}
+
+// An Activation is what a step brings into effect, and no step of its plan has written.
+type Activation struct {
+	Values    []string // they can have passwords, and must not be printed
+	NeedsRoot bool     // some of them could not be read
+}
+
+func needsRootForDigest(s Step) bool {
+	return s.extras.OnlyIf == "" && (s.extras.IsPlaceholder || s.extras.Activates.NeedsRoot)
 }
 
 // stampPattern matches the timestamp in the name of data that is set aside.
@@ -59,6 +75,9 @@ func writeStep(w io.Writer, s Step, v view.View) {
 		name += " " + s.Title
 	}
 	fmt.Fprintln(w, s.Host, name, safeguardNames(s.Needs))
+	if values := s.extras.Activates.Values; len(values) > 0 {
+		fmt.Fprintf(w, "%q\n", values)
+	}
 	switch {
 	case s.Act == nil:
 	case s.extras.HasGeneratedContent:
@@ -163,6 +182,15 @@ func resolvedValues(a Act, v view.View) []string {
 
 func identityOn(v view.View, name string) []string {
 	return []string{v.MemberName(name), v.PeerURL(name), v.ClientURL(name)}
+}
+
+// EditedSettingNames returns the names of the settings that an action changes.
+func EditedSettingNames(a EditSettings, v view.View) []string {
+	if a.Values != nil {
+		return a.Values.Names()
+	}
+	wanted, _ := declaredSettings(v, a.Host) // inventory-settings reports the error
+	return wanted.Names()
 }
 
 // requestedSettings returns the settings that the inventory asks of a host, sorted.

@@ -53,13 +53,8 @@ func whatRootAdds(steps []markedStep, checks []failedCheck) string {
 	if names := safeguardsWith(checkNeedsRoot, checks); len(names) > 0 {
 		parts = append(parts, "the result of "+strings.Join(names, ", "))
 	}
-	lacksRoot := len(parts) > 0
-	changesDigest := func(s markedStep) bool {
-		_, recordsSettings := s.Act.(NoteRestore) // of the old members
-		return (s.extras.IsPlaceholder && s.extras.OnlyIf == "") || (recordsSettings && lacksRoot)
-	}
-	if slices.ContainsFunc(steps, changesDigest) {
-		parts = append(parts, "a value for -expect that a run accepts")
+	if slices.ContainsFunc(steps, func(s markedStep) bool { return needsRootForDigest(s.Step) }) {
+		parts = append(parts, "the value for -expect")
 	}
 	return strings.Join(parts, "; ")
 }

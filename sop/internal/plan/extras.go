@@ -25,6 +25,8 @@ type StepExtras struct {
 	IfItFails string
 	// HasAlternative is set if the run plans again after a failure of the step; see HasFailed.
 	HasAlternative bool
+	// Activates is what it brings into effect besides its action; the engine sets it.
+	Activates Activation
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

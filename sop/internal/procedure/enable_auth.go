@@ -60,11 +60,14 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 			[]plan.Stage{p.enableAndVerify(postgres)},
 		),
 	}
-	plan.Warn(&pl, v, slices.Concat(p.unknownClientWarnings(v), step.PasswordWarnings(v, loginHosts),
+	plan.Warn(&pl, v, slices.Concat(p.rollbackNote(v), step.PasswordWarnings(v, loginHosts),
 		logins.Warnings(), later.Warnings())...)
 	pl = step.UnlessDone(pl, v)
 	warnOfLoginUpkeep(&pl, v) // also with nothing to do: the run that did the work may have been killed
-	warnOfPatronictl(&pl, v)
+	for _, file := range patronictlWithoutLogin(v) {
+		plan.WarnOfFollowUp(&pl, v, advice.NoteOn(file.Host, "patronictl on %s is locked out until %s has %s",
+			file.Host, file.At, patronictlLogin))
+	}
 	return pl, nil
 }
 
@@ -78,6 +81,9 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		versionsAllowMemberList(),
 	)
 	needs = append(needs, loginSafeguards(v)...)
+	if authIsEnabled(v) != nil {
+		needs = append(needs, patronictlLogsIn(), unknownClientsLogIn())
+	}
 	needs = append(needs, step.EtcdctlLogsIn(loginHosts...))
 	if isFromInventory := view.RootPassword(v) == v.Wanted.RootPassword; isFromInventory {
 		needs = append(needs, step.VariablesEqual(varname.RootPassword))
@@ -213,22 +219,13 @@ func postgresKeepsRunning(pg health.PostgresView) plan.Condition {
 	}
 }
 
-// unknownClientWarnings returns warnings about clients that appear in no known configuration file.
-func (p EnableAuth) unknownClientWarnings(v view.View) []advice.Note {
+// rollbackNote is for the clients that no check can see, because they are not connected now.
+func (p EnableAuth) rollbackNote(v view.View) []advice.Note {
 	if authIsEnabled(v) == nil {
 		return nil
 	}
-	var watches []advice.Note
-	for _, m := range v.LivingVoters() {
-		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			watches = append(watches, advice.NoteOn(v.HostOf(m),
-				"%s has %d open watches; etcd does not report which clients own them", v.HostOf(m), w.Open))
-		}
-	}
-	slices.SortFunc(watches, advice.CompareNotes)
-	lockout := advice.NewNote("clients that etcdrill does not know are locked out unless they log in").
-		Advise("; to roll back: %s", advice.DisableAuth())
-	return append([]advice.Note{lockout}, watches...)
+	lockout := advice.NewNote("clients that etcdrill does not know are locked out unless they log in")
+	return []advice.Note{lockout.Advise("; to roll back: %s", advice.DisableAuth())}
 }
 
 // authIsEnabled holds when authentication is enabled.

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 )
@@ -75,12 +76,15 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 		open.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres"}}
 		open.Files[config.PatroniPath].Mode = 0o755
 		before := g.Content(primary, config.PatroniPath)
+		g.World.Machines[fake.InfraHost].Replace(config.PatronictlInfraPath, "  username: root\n", "")
 
 		pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), p)
 		require.NoError(t, err)
-		require.Empty(t, pl.Objections(v))
+		require.Equal(t, safeguard.PatronictlLogin, pl.Objections(v)[0].Safeguard)
+		require.Empty(t, pl.Objections(v, safeguard.PatronictlLogin))
 		require.Contains(t, pl.Text(v), "mode 0750, so that others cannot read it")
 		op := watchingClients(g)
+		op.Runner.Waive = []string{safeguard.PatronictlLogin}
 		res, err := op.Do(p)
 		require.NoError(t, err, op.Transcript())
 
@@ -185,7 +189,6 @@ func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Lay(file, "postgres", "postgres", 0o600, strings.ReplaceAll(m.Text(config.PatroniPath), "pg-test", "spare"))
 		m.Replace(file, "  password: 'hush'", "  username: chosen")
-		g.World.Machines[fake.InfraHost].Replace(config.PatronictlInfraPath, "  password: 'hush'", "  username: root\n  password: 'hush'")
 		res := g.MustAs(g.AsRoot(), procedure.EnableAuth{})
 		require.Equal(t, newPassword, g.Etcd().Users["chosen"].Password)
 		require.Contains(t, m.Text(file), newPassword)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -70,18 +69,4 @@ func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
 	slices.Sort(users)
 	plan.WarnOfFollowUp(pl, v, advice.Notef("Patroni and vip-manager log in as %s, and are locked out if their files "+
 		"lose that login: %s", strings.Join(users, ", "), view.HowToKeepLogins(v)))
-}
-
-// warnOfPatronictl names the files of patronictl on infra hosts that have no login. They serve all PostgreSQL
-// clusters, so none of their users fits.
-func warnOfPatronictl(pl *plan.Plan, v view.View) {
-	for _, name := range plan.InfraHosts(v) {
-		for _, a := range plan.PatronictlFiles(name) {
-			p, err := config.ParsePatroni(view.HostOrZero(v, name).Facts.Files[a.At].Content)
-			if err == nil && p.User == "" && plan.UsesCluster(v, a) {
-				plan.WarnOfFollowUp(pl, v, advice.NoteOn(name, "patronictl on %s is locked out until %s has "+
-					"etcd3.username and etcd3.password; Pigsty 4 gives it root's", name, a.At))
-			}
-		}
-	}
 }

@@ -82,7 +82,7 @@ func (p *relocationPlanner) addVotersToInventory() {
 
 func (p *relocationPlanner) cleanUpFormerHosts() {
 	for _, h := range p.withOldData { // the host gets a new member, with new data
-		p.setDataAside(h)
+		p.addStage("stop etcd and set its data aside", h, step.ClearHost(p.v, h, p.stamp)...)
 	}
 	for _, h := range p.leftovers {
 		if step.HasLeftovers(p.v, h) {
@@ -296,5 +296,6 @@ func (p *relocationPlanner) removeEntry(h string) {
 }
 
 func (p *relocationPlanner) setDataAside(h string) {
+	plan.Warn(&p.pl, p.v, step.KeptCredentials(p.v, h)...)
 	p.addStage("stop etcd and set its data aside", h, step.RetireHost(p.v, h, p.stamp)...)
 }

@@ -34,7 +34,7 @@ type Relocation struct {
 	keptEntries      []string // hosts that stay in the inventory without a member; see undoOnly
 	stamp            string   // timestamp in the names of data that is set aside
 	// clientTimeout is the timeout for clients that are connected only to a member that will be
-	// removed. Brief means that clients are not checked.
+	// removed. With Brief, the engine's own check of the clients applies.
 	clientTimeout plan.Patience
 	// obsoleteAlarms lists the alarms of members that are already removed or are in dead. They are
 	// disarmed before any member is added.

@@ -3,7 +3,6 @@ package procedure
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -132,13 +131,7 @@ func (r Relocation) noClientLeftBehind(m view.Member, name string) plan.Safeguar
 			if len(found) == 0 {
 				return nil
 			}
-			return plan.RefusalSpec{
-				Host:   name,
-				Found:  "these clients are connected only to this member: " + strings.Join(found, ", "),
-				Needed: "clients that have the endpoints of the remaining members",
-				Hint: advice.Say("restart the clients with the new endpoints, or accept that they lose access: " +
-					"-waive=stale-clients"),
-			}.Build()
+			return step.StrandedClientsRefusal(name, found)
 		},
 	}.Build())
 }

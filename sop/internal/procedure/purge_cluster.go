@@ -1,16 +1,12 @@
 package procedure
 
 import (
-	"bytes"
-	"fmt"
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -69,7 +65,7 @@ func maySaveSnapshot() plan.Safeguard {
 // environment.
 func purgeSteps(v view.View, h string) []plan.Step {
 	l := view.LayoutOn(v, h)
-	deletesDir := ownsConfDir(v, h) && !view.IsSharedHost(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
+	deletesDir := ownsConfDir(v, h) && !view.IsSharedHost(v, h) && step.ClientUsing(v, h, l.OwnDir()+"/") == ""
 	steps := slices.Concat(
 		deleteOldCopies(v, h), // before the record and the configuration, by which they are found
 		deleteData(v, h),
@@ -143,18 +139,15 @@ func deleteData(v view.View, h string) (steps []plan.Step) {
 	return steps
 }
 
-// removeKey removes the member's key, unless it is deleted with its directory. A key that is not named
-// for etcd may be the whole host's, and is kept.
+// removeKey removes the member's key, unless it is deleted with its directory.
 func removeKey(v view.View, h string, deletesDir bool) []plan.Step {
 	l := view.LayoutOn(v, h)
-	isNamedForEtcd := strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile
-	isOwn := view.InstallationOn(v, h).Own() && clientUsing(v, h, l.Key) == "" && isNamedForEtcd
+	isOwn := step.IsEtcdsOwnKey(v, h, l.Key) && step.ClientUsing(v, h, l.Key) == ""
 	goesWithDir := deletesDir && path.Dir(l.Key) == l.OwnDir()
 	if !l.TLS || !isOwn || view.IsUsedByOtherMember(v, h, l.Key) || goesWithDir {
 		return nil
 	}
-	return []plan.Step{step.OnHost(plan.StepRemoveKey, "remove the key", h,
-		host.RemoveFile{Path: l.Key}, checksumAbsent(h, l.Key), guard.EtcdStopped(h))}
+	return []plan.Step{step.RemoveKey(h, l.Key, guard.EtcdStopped(h))}
 }
 
 // removeConfig deletes the whole configuration directory, or else the configuration and the password.
@@ -167,29 +160,9 @@ func removeConfig(v view.View, h string, deletesDir bool) []plan.Step {
 	remove := step.RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration")
 	steps := append(step.BackUpConf(v, h), step.WithSafeguards(remove, stopped))
 	if guard.PasswordPath(v, h) != "" && !plan.LeavesLoginFiles(v, h) {
-		steps = append(steps, removePassword(h))
+		steps = append(steps, step.RemovePassword(h))
 	}
 	return steps
-}
-
-func removePassword(h string) plan.Step {
-	gone := func(v view.View) error {
-		if _, err := view.HostFacts(v, h); err != nil || guard.PasswordPath(v, h) == "" {
-			return err
-		}
-		return fmt.Errorf("%s exists on %s", config.PassPath, h)
-	}
-	return step.OnHost(plan.StepRemoveKey, "remove etcd.pass", h, host.RemoveFile{Path: config.PassPath}, gone)
-}
-
-// checksumAbsent holds when a file that is observed only by its checksum does not exist.
-func checksumAbsent(name, path string) plan.Condition {
-	return guard.OnHost(name, func(_ view.View, facts host.Facts) error {
-		if _, there := facts.Sums[path]; there {
-			return fmt.Errorf("%s exists on %s", path, name)
-		}
-		return nil
-	})
 }
 
 // ownsConfDir reports whether the directory of the configuration has only the member's files
@@ -206,20 +179,9 @@ func ownsConfDir(v view.View, h string) bool {
 // backupSuffix matches what etcdrill, Ansible, package managers and people append to a copy.
 var backupSuffix = regexp.MustCompile(`(\.etcdrill.*|(\.[0-9][0-9.@:-]*)?~|\.(bak|old|orig|rpmnew|rpmsave|dpkg-\w+))$`)
 
-// clientUsing returns a client's configuration on a host that names a path, or "".
-func clientUsing(v view.View, h, file string) string {
-	hv := view.HostOrZero(v, h)
-	for _, c := range view.HostExtrasOf(&hv).FoundClients {
-		if bytes.Contains(hv.Facts.Files[c.Path].Content, []byte(file)) {
-			return c.Path
-		}
-	}
-	return ""
-}
-
 func keptKeyWarnings(v view.View, h string) []advice.Note {
 	key := view.LayoutOn(v, h).Key
-	if client := clientUsing(v, h, key); client != "" {
+	if client := step.ClientUsing(v, h, key); client != "" {
 		return []advice.Note{advice.NoteOn(h, "%s on %s is not deleted, because %s uses it", key, h, client)}
 	}
 	return nil

@@ -188,6 +188,7 @@ func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 	livesOnHost := r.listed && guard.HasStandardPeerURL(v, r.member)
 	if !p.keepHost && (livesOnHost || step.HasLeftovers(v, h)) {
 		plan.Warn(pl, v, guard.DataDirWarnings(v, h)...)
+		plan.Warn(pl, v, step.KeptCredentials(v, h)...)
 		if !r.listed { // clearing the host is all that is left, so a refusal comes before any change
 			pl.Needs = append(pl.Needs, guard.DataBelongsToCluster(h))
 		}

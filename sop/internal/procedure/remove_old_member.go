@@ -29,6 +29,7 @@ func (p removeOldMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	if old, exists := view.OldMemberOn(v, h); exists {
 		plan.Warn(&pl, v, guard.DataDirWarnings(v, h)...)
+		plan.Warn(&pl, v, step.KeptCredentials(v, h)...)
 		cluster := "cluster " + view.ID(old.Cluster)
 		if old.Cluster == 0 {
 			cluster = "a cluster whose ID cannot be read"

@@ -317,13 +317,17 @@ func unknownClientWarnings(v view.View) (all []advice.Note) {
 // client.
 func unknownClientAddresses(v view.View) []string {
 	clients := plan.KnownClients(v)
-	known := func(address string) bool {
+	return describeConnections(v, func(address string) bool {
 		return slices.ContainsFunc(v.Hosts, func(h view.HostView) bool {
 			named := plan.IsMemberHost(v, h.Name) ||
 				slices.ContainsFunc(clients, func(c plan.ClientTLS) bool { return c.Host == h.Name })
 			return named && (h.Name == address || slices.Contains(h.Facts.Addrs, address))
 		})
-	}
+	})
+}
+
+// describeConnections describes the addresses that are connected to members, except for the known ones.
+func describeConnections(v view.View, known func(address string) bool) []string {
 	at := map[string][]string{}
 	for _, m := range view.MembersByHost(v) {
 		h := v.HostOf(m)

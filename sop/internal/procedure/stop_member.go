@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -40,25 +41,32 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 		Parting:   p.Hosts,
 		Stages:    []plan.Stage{stage("stop etcd", steps...)},
 	}
-	plan.Warn(&pl, v, step.ClientsLeftWithoutMember(v, p.Hosts)...)
-	plan.Warn(&pl, v, p.corruptionWarnings(v)...)
+	plan.Warn(&pl, v, step.ClientsThatCannotStart(v, p.Hosts)...)
+	if !pl.NoCluster {
+		pl.Needs = append(pl.Needs, p.noOtherIsCorrupt())
+	}
 	if !p.stopsStrayCluster(v) {
 		plan.ForbidOutage(&pl)
 	}
 	return step.UnlessDone(pl, v), nil
 }
 
-// corruptionWarnings warns against stopping a member whose data may be the right one.
-func (p StopMember) corruptionWarnings(v view.View) []advice.Note {
-	for _, alarm := range view.ActiveAlarms(v) {
-		corrupt, _ := v.ByID(alarm.Member)
-		if alarm.Kind == "CORRUPT" && !slices.Contains(p.Hosts, v.HostOf(corrupt)) {
-			risk := advice.NewNote("a CORRUPT alarm is raised for another member, " +
-				"and a member that stops forgets the hash that shows which data is right")
-			return []advice.Note{risk.Advise("; repair the corrupt member first: %s", advice.StatusAsRoot())}
+// noOtherIsCorrupt keeps a member running whose data may be the right one.
+func (p StopMember) noOtherIsCorrupt() plan.Safeguard {
+	return plan.Waivable(plan.Check(safeguard.NoAlarm, func(v view.View) error {
+		for _, alarm := range view.ActiveAlarms(v) {
+			corrupt, isListed := v.ByID(alarm.Member)
+			if alarm.Kind == "CORRUPT" && isListed && !slices.Contains(p.Hosts, v.HostOf(corrupt)) {
+				return plan.RefusalSpec{
+					Found: "a CORRUPT alarm is raised for the member on " + v.HostOf(corrupt) +
+						", and a member that stops forgets the hash that shows which data is right",
+					Needed: "no CORRUPT alarm for another member",
+					Hint:   advice.Say("repair the corrupt member first: %s", advice.StatusAsRoot()),
+				}.Build()
+			}
 		}
-	}
-	return nil
+		return nil
+	}))
 }
 
 // stopsStrayCluster reports whether the hosts are those of a stray cluster, which is stopped whole.

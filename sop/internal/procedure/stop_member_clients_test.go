@@ -8,10 +8,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
 
-func TestStopMemberWarnsOfClientsThatListOnlyIt(t *testing.T) {
+func TestStopMemberKeepsKnownClients(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		client := fake.PgHosts[1]
@@ -20,33 +21,33 @@ func TestStopMemberWarnsOfClientsThatListOnlyIt(t *testing.T) {
 			require.NoError(t, err)
 			g.PutFile(client, path, string(content))
 		}
-		warnings := func(host string) string {
-			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.StopMember{Hosts: []string{host}})
-			require.NoError(t, err)
-			return strings.Join(pl.Warnings, "\n")
-		}
-		list(config.PatroniPath, config.EditPatroni, 1)
-		list(config.VIPManagerPath, config.EditVIPManager, 1, 2)
-		require.NotContains(t, warnings(fake.Hosts[1]), "no running member")
+		stopFirst := procedure.StopMember{Hosts: []string{fake.Hosts[0]}}
 		onlyFirst := " on " + client + " lists no running member other than " + fake.Hosts[0]
-		require.Contains(t, warnings(fake.Hosts[0]), config.PatroniPath+onlyFirst+": a running Patroni")
-		require.NotContains(t, warnings(fake.Hosts[0]), "vip-manager")
 
+		list(config.PatroniPath, config.EditPatroni, 1)
+		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), stopFirst)
+		require.NoError(t, err)
+		require.Empty(t, pl.Objections(v), "a running Patroni has discovered the other members")
+		require.Contains(t, strings.Join(pl.Warnings, "\n"), config.PatroniPath+onlyFirst+": a running Patroni")
+
+		list(config.VIPManagerPath, config.EditVIPManager, 1)
+		require.Contains(t, g.Refusal(g.Operator(), stopFirst, safeguard.StaleClients).Found, config.VIPManagerPath+onlyFirst)
+
+		list(config.VIPManagerPath, config.EditVIPManager, 1, 2)
 		g.World.Machines[client].Replace(config.PatroniPath, "etcd3:", "etcd3:\n  use_proxies: true")
-		g.StopEtcd(fake.Hosts[1])
-		require.Contains(t, warnings(fake.Hosts[0]), config.PatroniPath+onlyFirst+": Patroni discovers no other member")
-		require.Contains(t, warnings(fake.Hosts[0]), config.VIPManagerPath+onlyFirst)
+		require.Contains(t, g.Refusal(g.Operator(), stopFirst, safeguard.StaleClients).Found,
+			config.PatroniPath+onlyFirst+": Patroni discovers no other member")
+
+		g.Must(procedure.StopMember{Hosts: []string{fake.Hosts[2]}})
 	})
 }
 
-func TestStopMemberWarnsWhileAnotherIsCorrupt(t *testing.T) {
+func TestStopMemberKeepsTheHashOfASoundMember(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Alarm(fake.Hosts[1])
-		for host, warns := range map[string]bool{fake.Hosts[0]: true, fake.Hosts[1]: false} {
-			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.StopMember{Hosts: []string{host}})
-			require.NoError(t, err)
-			require.Equal(t, warns, strings.Contains(strings.Join(pl.Warnings, "\n"), "CORRUPT"), host)
-		}
+		sound := procedure.StopMember{Hosts: []string{fake.Hosts[0]}}
+		require.Contains(t, g.Refusal(g.Operator(), sound, safeguard.NoAlarm).Found, "CORRUPT")
+		g.Must(procedure.StopMember{Hosts: []string{fake.Hosts[1]}})
 	})
 }

@@ -10,11 +10,11 @@ import (
 
 // ClientsOnlyOn lists the addresses of unknown clients that are connected to the member on a host
 // and to no other voter. With surplus, it also lists those that have more connections to this
-// member than to any other.
-func ClientsOnlyOn(v view.View, name string, surplus bool) (found []string) {
+// member than to any other. The voters on alsoLeaving do not count.
+func ClientsOnlyOn(v view.View, name string, surplus bool, alsoLeaving ...string) (found []string) {
 	most := map[string]int{}
 	for _, o := range v.Voters() {
-		if v.HostOf(o) == name {
+		if v.HostOf(o) == name || slices.Contains(alsoLeaving, v.HostOf(o)) {
 			continue
 		}
 		for from, n := range ClientConnections(v, v.HostOf(o)) {

@@ -11,15 +11,23 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// RetireHost stops etcd on a host for good, and sets its configuration and data aside.
+// RetireHost is ClearHost for a host that gets no new member. It also removes the member's credentials.
+func RetireHost(v view.View, h, stamp string) []plan.Step {
+	return clearHost(v, h, stamp, removeCredentials(v, h))
+}
+
+// ClearHost stops etcd on a host for good, and sets its configuration and data aside.
 //
 // The unit is disabled and cannot start without its configuration. It is not masked:
 // Pigsty before 4.5 adds the host as a voter and only then fails to start a masked
 // unit. The unit file in /etc goes, because it would override the one that such a
 // Pigsty writes to /usr/lib.
-func RetireHost(v view.View, h, stamp string) []plan.Step {
+func ClearHost(v view.View, h, stamp string) []plan.Step { return clearHost(v, h, stamp, nil) }
+
+// clearHost removes the credentials before the configuration, by which a run that continues finds them.
+func clearHost(v view.View, h, stamp string, credentials []plan.Step) []plan.Step {
 	l := view.LayoutOn(v, h)
-	steps := []plan.Step{DisableUnit(v, h)}
+	steps := append([]plan.Step{DisableUnit(v, h)}, credentials...)
 	if maskedByFirstRelease(v, h) {
 		steps = append(steps, UnmaskUnit(v, h))
 	}

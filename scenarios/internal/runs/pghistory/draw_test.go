@@ -24,7 +24,7 @@ func covered(seeds []uint64) map[string]bool {
 
 func TestSeedsCoverEverythingAndCanBeReplayed(t *testing.T) {
 	var seeds []uint64
-	for seed := range uint64(100) {
+	for seed := range uint64(300) {
 		seeds = append(seeds, seed)
 		parsed, err := parse(draw(seed).String())
 		require.NoError(t, err)

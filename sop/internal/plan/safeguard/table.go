@@ -30,6 +30,12 @@ var topics = []struct {
 		Checks: "refuses if etcdrill cannot edit the inventory. This is tested before the first change",
 		ByHand: show.Shell("ls -l %s", show.Inventory()),
 	}, {
+		Name: "protection-kept",
+		Checks: "refuses to remove the last hosts that have `etcd_safeguard: true` or `etcd_clean: false` from the " +
+			"inventory",
+		Risk:   "that variable no longer keeps the cluster from being destroyed",
+		ByHand: show.Shell("grep -n -e etcd_safeguard -e etcd_clean %s", show.Inventory()),
+	}, {
 		Name: "inventory-agrees",
 		Checks: "refuses if the inventory and the member list name different hosts. The host that you add or remove " +
 			"may differ. You cannot waive this safeguard for `createCluster`, `destroyCluster` or `purgeCluster`",
@@ -223,7 +229,8 @@ var topics = []struct {
 	}, {
 		Name: "dependent-units",
 		Checks: "refuses to stop, restart or remove etcd if systemd would stop Patroni, PostgreSQL or vip-manager with " +
-			"it, or could not start them afterwards. In an outage, it refuses only if a running primary may stop",
+			"it, or could not start them afterwards. It also refuses to stop a healthy member if any other running service would " +
+			"stop with it, and stay down. In an outage, it refuses only if a running primary may stop",
 		Risk:   "those units stop too. If the primary is among them, its sessions end, and Patroni may fail over",
 		ByHand: show.OnHost("systemctl list-dependencies --reverse %s", show.Unit()),
 	}, {
@@ -358,7 +365,9 @@ var topics = []struct {
 		Name: "no-alarm",
 		Checks: "refuses while a NOSPACE or CORRUPT alarm is raised. `defrag`, `compact` and the rollout of a larger " +
 			"quota run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if the corrupt member " +
-			"is dead, or if its hash differs from the majority's. `stopMember` only warns of CORRUPT",
+			"is dead, or if its hash differs from the majority's. `stopMember` refuses only for another " +
+			"member's CORRUPT alarm, and only that can be waived",
+		Risk:   "the stopped member forgets its hash, so it may no longer be known which data is right",
 		ByHand: show.Shell("etcdctl alarm list"),
 	}, {
 		Name: "alarm-cause",
@@ -574,8 +583,10 @@ var topics = []struct {
 		Risk: "clients that list the port lose that endpoint; Patroni demotes its primary when it has none left",
 	}, {
 		Name: "stale-clients",
-		Checks: "refuses to remove an old member while a client is connected only to that member. It also refuses to " +
-			"close an old port while an unknown client is connected to it",
+		Checks: "refuses to remove or stop a healthy member while a client is connected only to that member. A stop " +
+			"is also refused if a known client lists no other running member, and cannot discover one. A restart " +
+			"does not count as a stop, but a reboot does. The safeguard also refuses to close an old port while an " +
+			"unknown client is connected to it",
 		Risk:   "such clients have no working endpoint until they are restarted with the new endpoints",
 		ByHand: show.OnHost("ss -tn state established sport = :%s", show.ClientPort()),
 	}, {
@@ -625,6 +636,10 @@ var topics = []struct {
 			"or can get them from `pg_etcd_password`. Clients with the same user must have the same password, " +
 			"which for an existing user is the one in etcd. A client that logs in as root must have the password " +
 			"that etcdrill will set for root",
+	}, {
+		Name:   "patronictl-login",
+		Checks: "refuses to enable authentication while patronictl's file on an infra host has no login",
+		Risk:   "patronictl on that host is locked out until its file has a login",
 	}, {
 		Name: "clients-told",
 		Checks: "refuses to enable authentication if a Patroni or a vip-manager may not have loaded the current " +
@@ -745,9 +760,9 @@ var topics = []struct {
 		Risk: "that client is locked out once the members stop trusting the old CA",
 	}, {
 		Name: "unknown-clients",
-		Checks: "refuses `-ca=sign` and `-ca=retire` while an unknown client is connected. A client is unknown if " +
-			"etcdrill has found no client configuration on its host",
-		Risk:   "clients that trust only the old CA, or present a certificate from it, are locked out",
+		Checks: "refuses `enableAuth`, `-ca=sign` and `-ca=retire` while an unknown client is connected. A client " +
+			"is unknown if etcdrill has found no client configuration on its host",
+		Risk:   "clients without a login, or with only the old CA or a certificate from it, are locked out",
 		ByHand: show.OnHost("ss -tn state established sport = :%s", show.ClientPort()),
 	}, {
 		Name: "own-files",

@@ -28,6 +28,9 @@ type Instance struct {
 	DataDir    string // "" if it is not known
 	User       string // who runs its Patroni; "" if that is not known
 	PatroniPID int    // 0 if its Patroni is stopped
+	// ClusterName finds a server whose data directory is hidden. Patroni sets cluster_name to the scope.
+	// It is "" if the name is not known, or may be that of another instance on the host.
+	ClusterName string
 }
 
 // Trial returns the trial whose result ParseProcesses reads. With measuresProgress, it also finds out whether the
@@ -39,8 +42,10 @@ func (i Instance) Trial(measuresProgress bool) host.Trial {
 	}
 	return host.Trial{
 		Program: "/bin/sh",
-		Args:    []string{"-c", script, TrialName, i.DataDir, strconv.Itoa(i.PatroniPID), strconv.Itoa(idleSeconds)},
-		User:    i.User,
+		Args: []string{
+			"-c", script, TrialName, i.DataDir, strconv.Itoa(i.PatroniPID), i.ClusterName, strconv.Itoa(idleSeconds),
+		},
+		User: i.User,
 	}
 }
 

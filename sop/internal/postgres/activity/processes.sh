@@ -2,11 +2,11 @@
 # Says which processes work on a PostgreSQL data directory. It changes nothing, and prints no argument of a
 # process, because those may hold secrets.
 #
-# Arguments: the data directory or '', the process ID of Patroni or 0, and the seconds after which
-#            an instance counts as idle, or 0 not to measure that.
+# Arguments: the data directory or '', the process ID of Patroni or 0, the cluster_name or '', and the
+#            seconds after which an instance counts as idle, or 0 not to measure that.
 # Output:    lines of the form KIND WORD SECONDS, which processes.go explains, and then 'end'.
 
-dir=$1 patroni=$2 idle_seconds=$3
+dir=$1 patroni=$2 cluster=$3 idle_seconds=$4
 now=$(date +%s)
 watched='' # the processes whose work counts as progress
 
@@ -102,6 +102,7 @@ print_children_of_server() {
 	with_title() { grep -lasE "^[^ ]+: ([^ ]+: )?($1)" $titles | pids_of; }
 	[ -z "$(with_title 'startup( process)?( +(recovering|waiting)|[^a-z0-9_[]*$)')" ] || echo 'child startup 0'
 	[ -z "$(with_title 'wal ?writer( process)?[^a-z0-9_[]*$')" ] || echo 'child walwriter 0'
+	[ -z "$(with_title 'wal ?receiver( process)? +streaming')" ] || echo 'child walreceiver 0'
 	watched="$watched $(with_title 'startup|checkpointer|archiver|wal ?receiver')"
 }
 
@@ -128,6 +129,36 @@ print_server() {
 		echo "server $status $(file_age postmaster.pid)"
 		print_children_of_server "$pid"
 	fi
+}
+
+# Any user can see the arguments of a postmaster, and the titles of its children.
+is_server_by_title() { # PID
+	[ -n "$dir" ] && writes_to_dir "$(arguments_of "$1")" && return
+	[ -n "$cluster" ] || return 1
+	for child in $(children_of "$1"); do
+		case $(arguments_of "$child") in
+		"postgres: $cluster: "*) return 0 ;;
+		esac
+	done
+	return 1
+}
+
+# print_visible_server needs no access to the directory. It prints nothing unless the processes leave no doubt.
+print_visible_server() {
+	[ -r /proc/1/comm ] || return 0 # hidepid hides the processes of other users
+	has_other=''
+	for pid in $(grep -lsxE 'postgres|postmaster' /proc/[0-9]*/comm | pids_of); do
+		read_stat "$pid" || continue
+		has_other=yes
+		is_server_by_title "$pid" || continue
+		children=$(print_children_of_server "$pid")
+		case $children in
+		*walwriter*) printf '%s\n' 'server ready 0' "$children" ;;
+		*walreceiver*) printf '%s\n' 'server ready 0' "$children" 'standby process 0' ;;
+		esac
+		return 0
+	done
+	[ -n "$has_other" ] || echo 'server none 0'
 }
 
 # The directory changes whenever a server creates or removes postmaster.pid.
@@ -191,6 +222,7 @@ elif [ -n "$dir" ] && LC_ALL=C stat -L -- "$dir" 2>&1 | grep -q 'No such file'; 
 	printf '%s\n' 'server none 0' 'data empty 0'
 else
 	[ -z "$dir" ] || print_other_workers
+	[ "$patroni" != 0 ] || print_visible_server
 	echo 'hidden directory 0'
 fi
 echo end

@@ -2,10 +2,13 @@ package activity
 
 import (
 	"bufio"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -92,4 +95,41 @@ func TestOnlyAWorkerThatDoesNothingIsIdle(t *testing.T) {
 	require.True(t, isIdle("read -r _", inTheFuture))
 	require.False(t, isIdle("read -r _", 3600), "a file is new")
 	require.False(t, isIdle("while sleep 0.05; do echo >/dev/null; done", inTheFuture), "it works without changing a file")
+}
+
+// Without root, the directory is hidden, and often Patroni's file, which names it.
+func TestAServerIsFoundByItsTitles(t *testing.T) {
+	for title, wanted := range map[string]Activity{
+		"walwriter":                        Primary,
+		"walreceiver streaming 0/3000148":  Replica,
+		"walreceiver restarting at 0/3000": Unknown,
+	} {
+		cluster := fmt.Sprintf("shop-%d-%d", os.Getpid(), len(title))
+		children := []string{"postgres: " + cluster + ": " + title}
+		if wanted != Primary {
+			children = append(children, "postgres: "+cluster+": startup recovering 000000010000000000000003")
+		}
+		startServer(t, children)
+		found := runScript(t, Instance{ClusterName: cluster}, 0)
+		require.Equal(t, wanted, Classify(Sources{Processes: found}).Activity, title)
+		require.Equal(t, UnknownServer, runScript(t, Instance{ClusterName: cluster + "-other"}, 0).Server,
+			"that server may be this one under another name")
+	}
+}
+
+// startServer runs a process named postgres, with a child for each title, until the test ends.
+func startServer(t *testing.T, titles []string) {
+	const child = `bash -c 'exec -a "$0" cat' "$title" <&3 >/dev/null &`
+	startScript(t, "postgres", `exec 3<&0; for title; do `+child+` done; wait`, titles...)
+	hasTitles := func() bool {
+		files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+		titled := 0
+		for _, file := range files {
+			if arguments, _ := os.ReadFile(file); slices.Contains(titles, strings.TrimRight(string(arguments), "\x00")) {
+				titled++
+			}
+		}
+		return titled == len(titles)
+	}
+	require.Eventually(t, hasTitles, time.Minute, 10*time.Millisecond)
 }

@@ -344,6 +344,11 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.startByHand(former)
 			c.rejoins(former)
 		},
+		"postgres-not-checked": func(c *remedyCase) {
+			former := c.failOver(c.WithClients(3))
+			c.inspectionSays(former, "wal ", "pg_waldump was not found ")
+			c.rejoins(former)
+		},
 		"postgres-standby-name-shared": func(c *remedyCase) { c.streamsTwice(c.WithClients(3), "sync", "potential") },
 		"postgres-diverged": func(c *remedyCase) {
 			former := c.failOver(c.WithClients(3))

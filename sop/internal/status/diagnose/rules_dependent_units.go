@@ -126,7 +126,7 @@ func stoppedClients(v view.View) (all []advice.Finding) {
 			if !cluster.States[cluster.Leader].Leads() || slices.ContainsFunc(c.RequiredUnits(h.Facts), isBlocked) {
 				continue
 			}
-			if c.Kind == clients.Patroni && recovery.RewindWarning(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts))) != "" {
+			if c.Kind == clients.Patroni && startMayRemoveRows(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts))) {
 				continue // silentPatroniRules say how to start it
 			}
 			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s is enabled but stopped, so that host "+

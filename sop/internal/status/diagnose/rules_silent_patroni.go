@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -26,7 +25,9 @@ func silentPatroniRules() []Rule {
 		Severity: advice.SeverityError,
 		Cause: advice.KnownCause("Two instances of one cluster accept writes (split brain), " +
 			"and each gets rows that the other lacks."),
-		detect: func(v view.View) []advice.Finding { return divergedInstances(v, recovery.SecondPrimary) },
+		detect: func(v view.View) []advice.Finding {
+			return append(divergedInstances(v, recovery.SecondPrimary), unreadSecondPrimaries(v)...)
+		},
 	}, {
 		ID:       "postgres-diverged",
 		Severity: advice.SeverityError,
@@ -38,7 +39,7 @@ func silentPatroniRules() []Rule {
 		Severity: advice.SeverityInfo,
 		Cause:    advice.KnownCause("Nothing demotes or restarts a PostgreSQL whose Patroni is stopped."),
 		detect:   instancesWithoutPatroni,
-	}, stuckReplicaRule(), sharedStandbyNameRule()}
+	}, uncheckedInstanceRule(), stuckReplicaRule(), sharedStandbyNameRule()}
 }
 
 // unmanagedInstances returns the instances whose Patroni is stopped, has no key, or shows no sign of life.
@@ -160,7 +161,7 @@ func adviseBeforeRewind(f *advice.Finding, i recovery.Instance) {
 // instancesWithoutPatroni needs action only for a primary that another Patroni is about to replace.
 func instancesWithoutPatroni(v view.View) (all []advice.Finding) {
 	for _, i := range unmanagedInstances(v) {
-		if d, _ := recovery.DivergenceOf(v, i); !i.RunsWithoutPatroni() || d >= recovery.Diverged {
+		if d, _ := recovery.DivergenceOf(v, i); !i.RunsWithoutPatroni() || d >= recovery.Diverged || isUnreadSecondPrimary(v, i) {
 			continue
 		}
 		f := advice.Finding{Host: i.Host, Message: "PostgreSQL on " + i.Host + " runs as a replica without its Patroni"}
@@ -186,19 +187,8 @@ func instancesWithoutPatroni(v view.View) (all []advice.Finding) {
 // uncheckedPostgres says where neither Patroni nor the data directory shows that a start of Patroni is safe.
 func uncheckedPostgres(v view.View) (all []advice.Note) {
 	for _, i := range unmanagedInstances(v) {
-		if i.Answers() || (i.Config.Unit == "" && !i.PatroniRuns) {
-			continue
-		}
-		if unknown := i.WhyStateIsUnknown(); unknown != nil {
-			why := textfmt.FirstLine(unknown.Error())
-			if plan.IsHiddenError(unknown) {
-				why = "that needs root"
-			}
-			all = append(all, advice.NoteOn(i.Host, "whether PostgreSQL runs on %s, where Patroni does not answer, "+
-				"was not seen (%s); a start of that Patroni removes any rows that only that host has", i.Host, why))
-		} else if d, _ := recovery.DivergenceOf(v, i); d == recovery.MayDiverge {
-			all = append(all, advice.NoteOn(i.Host, "%s; the WAL could not be compared", recovery.RewindWarning(v, i)).
-				Advise(". To save them first: %s", recovery.SaveData(i)))
+		if doubt, exists := doubtAbout(v, i); exists && !doubt.risksRows {
+			all = append(all, advice.NoteOn(i.Host, "%s", doubt.text))
 		}
 	}
 	for _, r := range census.Instances(v) {

@@ -87,17 +87,29 @@ func TestPostgresIsReadWherePatroniIsSilent(t *testing.T) {
 				reportService(q, f, config.PatroniUnit, host.ServiceState{Result: "exit-code"})
 			}, former.Name)
 		})
-	row("its WAL cannot be read", false, "could not be compared.*"+copies, func(c *remedyCase, former *fake.Machine) {
+	row("its WAL cannot be read", true, "could not be compared.*postgres-not-checked.*"+copies+starts, func(c *remedyCase, former *fake.Machine) {
 		c.inspectionSays(former, "wal ", "pg_waldump was not found ")
 	})
-	row("without root", false, `PostgreSQL runs on \S+ where Patroni does not answer, was not seen \(that needs root\)`,
-		func(c *remedyCase, former *fake.Machine) {
-			c.amend(func(_ string, _ host.Question, f *host.Facts) {
-				if _, asked := f.Files[config.PatroniPath]; asked {
-					f.Files[config.PatroniPath] = host.File{Exists: true, Problem: "Permission denied"}
-				}
-			}, former.Name)
-		})
+	withoutRoot := func(processes string) func(*remedyCase, *fake.Machine) {
+		return func(c *remedyCase, former *fake.Machine) { c.hidePatroniFile(former, processes) }
+	}
+	row("without root, it runs as a primary", true, "second primary, beside the one on .*postgres-second-primary.*status -sudo",
+		withoutRoot("server ready 0\nchild walwriter 0"))
+	row("without root, it is stopped", true, `has rows that the primary on \S+ lacks was not checked \(that needs root\) \[postgres-not-checked\].*status -sudo`,
+		withoutRoot("server none 0"))
+	row("without root, it streams", false, "runs as a replica without its Patroni",
+		withoutRoot("server ready 0\nchild startup 0\nstandby process 0"))
+	row("without root, its processes are hidden too", true, `was not seen \(that needs root\) \[postgres-not-checked\]`, withoutRoot(""))
+}
+
+// hidePatroniFile shows a host as to a user who can see only some processes.
+func (c *remedyCase) hidePatroniFile(m *fake.Machine, processes string) {
+	m.Patroni.Processes = processes + "\nhidden directory 0"
+	c.amend(func(_ string, _ host.Question, f *host.Facts) {
+		if _, asked := f.Files[config.PatroniPath]; asked {
+			f.Files[config.PatroniPath] = host.File{Exists: true, Problem: "Permission denied"}
+		}
+	}, m.Name)
 }
 
 func TestPatroniWithoutEtcdIsStoppedForTheCopy(t *testing.T) {
