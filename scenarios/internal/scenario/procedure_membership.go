@@ -18,7 +18,7 @@ func membershipProcedures() []Procedure {
 	leaveSteps := append(referenceSteps(),
 		sop.StepSnapshot, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepDisarmAlarm, sop.StepStop, sop.StepDisableUnit, sop.StepBackUpConfig, sop.StepBackUpUnit,
 		sop.StepRemoveUnit, sop.StepRemoveDropIn, sop.StepUnmaskUnit, sop.StepMakeDropInDir, sop.StepBlockStart, sop.StepRemoveConfig,
-		sop.StepWriteClientEnv, sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
+		sop.StepRemoveKey, sop.StepWriteClientEnv, sop.StepSetAsideData, sop.StepDaemonReload, sop.StepRemoveFromInventory)
 	moveSteps := slices.Concat(joinSteps, leaveSteps, []sop.StepID{sop.StepRestart}) // a restart makes Patroni reload the member list
 	moveInvariants := []Invariant{
 		{Name: "announced-with-a-snapshot", At: moment.Before(sop.StepAddLearner), Check: judge.SnapshotSaved},

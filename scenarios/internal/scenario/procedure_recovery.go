@@ -29,6 +29,7 @@ func patroniRecoverySteps() []sop.StepID {
 	return []sop.StepID{
 		sop.StepWriteLeaderKeys, sop.StepRecordDivergence, sop.StepStartPatroni, sop.StepWaitPatroni,
 		sop.StepStartPostgres, sop.StepCompareInstances, sop.StepElectPrimary, sop.StepWaitPrimary, sop.StepResumePatroni,
+		sop.StepRecordPatroniStop, sop.StepStopPatroni, sop.StepRecordPatroniStart, sop.StepUntagPatroni, // of fences
 	}
 }
 
