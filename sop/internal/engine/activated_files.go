@@ -39,7 +39,7 @@ func activationBy(s plan.Step, own map[string]ownEdits, v view.View) plan.Activa
 	}
 	switch a := s.Act.(type) {
 	case plan.NoteRestore: // its record has the settings of the old members
-		hidesSettings := func(h view.HostView) bool { return plan.IsHiddenError(view.InstallationOn(v, h.Name).Problem) }
+		hidesSettings := func(h view.HostView) bool { return settingsNeedRoot(v, h.Name) }
 		return plan.Activation{NeedsRoot: slices.ContainsFunc(v.Hosts, hidesSettings)}
 	case plan.Install:
 		if a.File == view.Conf && a.State != config.StateNew {
@@ -86,7 +86,7 @@ func ownEditsOf(pl plan.Plan, v view.View) map[string]ownEdits {
 // memberActivation has the settings of a member's next start, its unit, its CA files and its version.
 func memberActivation(v view.View, name string, own ownEdits) (a plan.Activation) {
 	in, facts := view.InstallationOn(v, name), view.HostOrZero(v, name).Facts
-	a.NeedsRoot = plan.IsHiddenError(in.Problem)
+	a.NeedsRoot = settingsNeedRoot(v, name)
 	if !own.replacesSettings {
 		a.Values = describeSettings(in.Next.Values, own.settings)
 	}
@@ -105,6 +105,11 @@ func memberActivation(v view.View, name string, own ownEdits) (a plan.Activation
 		}
 	}
 	return a
+}
+
+func settingsNeedRoot(v view.View, name string) bool {
+	in := view.InstallationOn(v, name)
+	return plan.IsHiddenError(in.Problem) || view.CheckReadableOn(v, name, in.Conf) != nil
 }
 
 // copiedSettings has what a new member takes from the others.

@@ -38,10 +38,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.Contains(g.T, text, "   ? 10.10.10.11     update etcd.conf [refresh-config]\n")
 		require.Contains(g.T, text, "   = 10.10.10.14     install etcd [install-etcd]\n", "what can be seen is told")
 
-		// The plan is the same as with root.
-		full, rv, err := g.Operator().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
-		require.NoError(g.T, err)
-		require.Equal(g.T, full.Digest(rv), pl.Digest(v))
+		require.Empty(g.T, pl.Digest(v), "the new member gets settings that were not read")
 
 		// Safeguards still refuse based on readable facts.
 		g.World.Machines[fake.Hosts[3]].Listeners[2379] = "consul"
@@ -51,11 +48,17 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.Len(g.T, pl.Objections(v), 1)
 		require.Contains(g.T, pl.Summary(v), "would be REFUSED now, by blank-host\n")
 
-		for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, procedure.Restart{}, procedure.ReloadConfig{}, procedure.DestroyCluster{Stamp: fake.StampNow()}, procedure.PurgeCluster{}, procedure.Snapshot{File: g.Dir + "/x.db"}, procedure.InstallClientEnv{}, g.Create()} {
+		for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, procedure.Restart{Since: time.Now()}, procedure.ReloadConfig{}, procedure.DestroyCluster{Stamp: fake.StampNow()}, procedure.PurgeCluster{}, procedure.Snapshot{File: g.Dir + "/x.db"}, procedure.InstallClientEnv{}, g.Create()} {
 			plan, v, err := g.Plain().Runner.Explain(context.Background(), p)
 			require.NoError(g.T, err, "%s", p)
 			for _, o := range plan.Objections(v) {
 				require.Equal(g.T, "spare", o.Safeguard, "%s", p) // three voters to two is refused for any user
+			}
+			full, rv, err := g.Operator().Runner.Explain(context.Background(), p)
+			require.NoError(g.T, err, "%s", p)
+			require.NotEmpty(g.T, full.Digest(rv), "%s", p)
+			if !full.Empty() { // a run with nothing to do accepts any hash
+				require.Contains(g.T, []string{"", full.Digest(rv)}, plan.Digest(v), "%s: a hash that the run would refuse", p)
 			}
 		}
 	})

@@ -59,7 +59,10 @@ func TestARemovedHostKeepsOnlyCredentialsThatItNeeds(t *testing.T) {
 				if c.prepare != nil {
 					c.prepare(g)
 				}
+				pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), c.procedure)
+				require.NoError(t, err)
 				op := g.AsRoot()
+				op.Runner.Expect = pl.Digest(v)
 				g.MustAs(op, c.procedure)
 				require.Equal(t, c.keepsKey, files[config.ServerKeyPath] != nil, op.Transcript())
 				require.Equal(t, c.keepsPassword, files[config.PassPath] != nil)

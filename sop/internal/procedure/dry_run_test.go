@@ -93,10 +93,10 @@ func TestDryRunWithoutRootPromisesOnlyWhatTheRunDoes(t *testing.T) {
 		require.Equal(g.T, 1, strings.Count(summary, " root"), summary)
 		require.NotContains(g.T, summary, "restart vip-manager")
 		require.Regexp(g.T, "restarts: none; .* may restart: vip-manager on [^;]*, only if it runs with fewer", summary)
-		require.Contains(g.T, summary, "a value for -expect", "the monitoring targets cannot be planned")
+		require.Contains(g.T, summary, "the value for -expect")
+		require.Empty(g.T, pl.Digest(v))
 
-		g.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-test": fake.PgHosts}))
-		pl, v, err = dryRun(g, add, false)
+		pl, v, err = dryRun(g, add, true)
 		require.NoError(g.T, err)
 		require.NotContains(g.T, pl.Summary(v), "-expect")
 		op := g.Operator()

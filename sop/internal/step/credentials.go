@@ -122,6 +122,8 @@ func whyStillUsed(v view.View, h, file string) string {
 		return client + " uses it"
 	case view.IsUsedByOtherMember(v, h, file):
 		return "a member of another cluster uses it"
+	case file == v.Admin.Own.Files.Key:
+		return "etcdrill itself connects with a key of that name"
 	case slices.Contains(plan.InfraHosts(v), h), slices.ContainsFunc(v.Admin.Connections, isOwnConnection):
 		return "that host administers the cluster"
 	}
