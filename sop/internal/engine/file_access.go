@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -13,6 +15,8 @@ import (
 
 // The rule for access. A file that is replaced keeps its owner, group and mode, because other programs may
 // read it too. The host applies that to the file that it has at the moment of the write.
+
+const groupReads = 0o040
 
 // keepsAccess reports whether the rule applies to the write that an action resolves to.
 func keepsAccess(ctx context.Context, s *observe.Observer, a plan.Act, w host.WriteFile, v view.View) (bool, error) {
@@ -48,7 +52,6 @@ func newMemberCanRead(ctx context.Context, s *observe.Observer, v view.View, nam
 	if !isDenied && !view.IsClosedTo(in.User, old) {
 		return true, nil
 	}
-	const groupReads = 0o040
 	hasGroupOfReaders := old.Group != "root" && old.Mode&groupReads != 0
 	if old.Owner == "root" && !hasGroupOfReaders {
 		return false, nil
@@ -56,4 +59,23 @@ func newMemberCanRead(ctx context.Context, s *observe.Observer, v view.View, nam
 	return false, fmt.Errorf("the user %s cannot read %s on %s, which belongs to %s:%s with mode %04o. "+
 		"Another program may use it, so etcdrill does not change that. Give %[1]s access to the file or move it away, "+
 		"then run the same command again", in.User, file, name, old.Owner, old.Group, old.Mode.Perm())
+}
+
+// etcdReadsByGroup reports whether a host is known to have etcd's user in the group that may read a file.
+func etcdReadsByGroup(ctx context.Context, s *observe.Observer, v view.View, name string, f host.File) bool {
+	const groupFile = "/etc/group"
+	user := view.LayoutOn(v, name).User
+	if f.Mode&groupReads == 0 || f.Owner == user {
+		return false
+	}
+	if unit := observe.EtcdUserTrial(guard.ReaderWithPlannedUnit(v, name)); slices.Contains(unit.Groups, f.Group) {
+		return true
+	}
+	facts, _ := s.QueryHost(ctx, v, name, host.Question{Files: []string{groupFile}}) // without it, nothing is known
+	for line := range strings.Lines(string(facts.Files[groupFile].Content)) {
+		if fields := strings.Split(strings.TrimSpace(line), ":"); len(fields) == 4 && fields[0] == f.Group {
+			return slices.Contains(strings.Split(fields[3], ","), user)
+		}
+	}
+	return false
 }

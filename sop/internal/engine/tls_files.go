@@ -94,7 +94,7 @@ func siblingOwnership(ctx context.Context, s *observe.Observer, v view.View, a p
 		if f, err = withLocalAccounts(ctx, s, v, a.Host, f); err != nil {
 			return host.File{}, err
 		}
-		if !guard.UserCanRead(user, f) { // the sibling relies on an ACL or another group
+		if !guard.UserCanRead(user, f) && !etcdReadsByGroup(ctx, s, v, a.Host, f) { // the sibling may rely on an ACL
 			f.Owner = user
 		}
 		return f, nil

@@ -147,6 +147,8 @@ func (task task) check(g *fake.Rig, s site) {
 		}
 		require.Equal(g.T, want, values, "the settings on %s", name)
 		require.Equal(g.T, admitted, admittedBy(g, name), "the callers that the member on %s accepts", name)
+		key := g.World.Machines[name].File(s.Layout.key())
+		require.Equal(g.T, s.Key, access{key.Owner, key.Group, key.Mode}, "the access to the key on %s", name)
 		require.True(g.T, g.World.Machines[name].CanRead("etcd", s.Layout.key()), "etcd on %s can read its key", name)
 	}
 	require.Empty(g.T, g.LockedOutClients())
@@ -171,7 +173,7 @@ func (task task) checkFiles(g *fake.Rig, s site, before map[location]fake.Node, 
 	// The content of the configuration is judged by its settings.
 	mayChange := []string{s.Layout.Conf, config.EnvPath, config.PatroniPath, config.VIPManagerPath}
 	if task.renewsCert {
-		mayChange = append(mayChange, s.Layout.cert(), s.Layout.key(), s.Layout.TLSDir+"/peer.crt")
+		mayChange = append(mayChange, s.Layout.cert(), s.Layout.key(), s.Layout.TLSDir+"/peer.crt", s.Layout.TLSDir+"/peer.key")
 	}
 	now := filesOf(g)
 	for at, was := range before {

@@ -135,6 +135,7 @@ func (s site) build(g *fake.Rig) {
 	for _, m := range g.World.Machines {
 		m.SharedGroup = sharedGroup
 		m.Users[sharedGroup] = true
+		m.Lay("/etc/group", "root", "root", 0o644, sharedGroup+":x:990:etcd,postgres\n")
 	}
 	for _, name := range members {
 		b.installMember(g.World.Machines[name])
@@ -268,7 +269,8 @@ func (b builder) installClients() {
 		lay(m, fake.ClientCA, own, b.ca.CertPEM)
 		lay(m, fake.ClientCert, own, b.issue(b.ca, "pg", name).CertPEM)
 		if b.sharesKey() {
-			m.Replace(config.PatroniPath, "  data_dir:", "  parameters: {ssl_cert_file: "+b.Layout.cert()+"}\n  data_dir:")
+			parameters := fmt.Sprintf("  parameters: {ssl_cert_file: %s, ssl_key_file: %s}\n", b.Layout.cert(), b.Layout.key())
+			m.Replace(config.PatroniPath, "  data_dir:", parameters+"  data_dir:")
 		}
 		if b.Check == noCertificate {
 			m.Replace(config.PatroniPath, "  cert: /pg/cert/server.crt\n  key: /pg/cert/server.key\n", "")
