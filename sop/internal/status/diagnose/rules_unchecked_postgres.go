@@ -72,7 +72,7 @@ func uncheckedInstancesBesidePrimary(v view.View) (all []advice.Finding) {
 		f := advice.Finding{Host: i.Host, Message: d.text}
 		switch {
 		case plan.IsHiddenError(i.Unread):
-			f.AddText(advice.Say("To check that, run %s", advice.StatusAsRoot()))
+			f.Advise(advice.Do(advice.StatusAsRoot()))
 		case i.WhyStateIsUnknown() != nil:
 			f.Instruct("Check on " + i.Host + " whether PostgreSQL runs, and copy its data before you start its Patroni.")
 		case i.Config.Unit == "" || i.Fence.Stopped || i.PatroniRuns:
@@ -119,8 +119,8 @@ func unreadSecondPrimaries(v view.View) (all []advice.Finding) {
 		}
 		f := advice.Finding{Host: i.Host, Message: fmt.Sprintf("PostgreSQL on %s runs as a second primary, beside the one on %s",
 			i.Host, otherPrimaryHost(v, i))}
-		f.Instruct("Do not start its Patroni, which removes the rows that only it has.")
-		f.AddText(advice.Say("For the command that saves them, run %s", advice.StatusAsRoot()))
+		f.Add("Do not start its Patroni, which removes the rows that only it has. With root, status says how to save them.")
+		f.Advise(advice.Do(advice.StatusAsRoot()))
 		all = append(all, f)
 	}
 	return all
