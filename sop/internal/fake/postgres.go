@@ -89,6 +89,7 @@ type patroniProcess struct {
 	Unreachable   bool      // for the other hosts
 	Silent        bool      // its REST API does not respond
 	Deaf          bool      // it cannot read its file again
+	LoadsSlowly   bool      // it has no handler for SIGHUP yet, so the next one ends it
 	Read          string    // the configuration file as last read
 	hup           bool      // a reload is pending for the next loop
 	Phase         time.Time // start of the last loop; loops run every LoopWait
@@ -394,6 +395,10 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 			return errors.New("No main process to kill")
 		}
 		m.Patroni.hup = true
+		if m.Patroni.LoadsSlowly {
+			m.Patroni.LoadsSlowly = false
+			m.StopPatroni()
+		}
 		return nil
 	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Start:
 		m.StartPatroni()

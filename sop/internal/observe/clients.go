@@ -87,6 +87,13 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	view.HostExtrasOf(&h).Routes = view.HostExtrasOf(&known).Routes
 	if !search && view.HasPostgres(h) {
 		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
+		if q := clients.RestartedPatroniQuestion(h.Facts, view.HostExtrasOf(&h).FoundClients); len(q.Processes) > 0 {
+			listed, err := on.Look(ctx, q)
+			if err != nil {
+				return failedHost(h, err)
+			}
+			h.Facts.Processes = view.MergeFacts(h.Facts.Processes, listed.Processes)
+		}
 	}
 	const depth = 9 // process, unit, environment, directory, pattern, file, REST API, history files, and the result
 	for range depth {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -58,17 +59,25 @@ func (a TagPatroni) HostActs(v view.View) (acts []host.Act, err error) {
 	fence.By = cmp.Or(fence.By, a.By)
 	fence.Tagged = !a.Remove
 	fence.SignaledPID = 0
-	if fence.Tagged {
-		acts = append(acts, FenceRecord(i.Unit, fence))
-	}
 	writes, err := a.writes(i, h.Facts)
 	if err != nil {
 		return nil, err
 	}
+	if len(writes) > 0 {
+		fence.AddedTag = !a.Remove
+	}
+	pid := h.Facts.Units[i.Unit].PID
+	isSignaled := pid != 0 && !i.RunsBelowScript(h.Facts)
+	if _, err := view.InstanceStatus(v, h, i); isSignaled && err != nil {
+		fence.Units = textfmt.AppendNew(fence.Units, i.Unit)
+	}
+	if fence.Tagged {
+		acts = append(acts, FenceRecord(i.Unit, fence))
+	}
 	for _, w := range writes {
 		acts = append(acts, w)
 	}
-	if pid := h.Facts.Units[i.Unit].PID; pid != 0 && !i.RunsBelowScript(h.Facts) {
+	if isSignaled {
 		acts = append(acts, host.Systemctl{Verb: host.Hangup, Unit: i.Unit})
 		if fence.Tagged {
 			fence.SignaledPID = pid

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
@@ -199,6 +200,80 @@ func TestAFenceIsNeverForgotten(t *testing.T) {
 		s.requireBackWithoutFences()
 		require.NotContains(s.T, s.machine(1).Files, path)
 	})
+}
+
+func TestAHostChangesWhileItIsFenced(t *testing.T) {
+	onShop(t, "a playbook removes the tag", func(s shop) {
+		text := s.machine(1).Text(config.PatroniPath)
+		s.Must(pauseShop)
+		s.machine(1).Lay(config.PatroniPath, "postgres", "postgres", 0o640, text)
+		require.Regexp(s.T, "has fenced shop-2 on [0-9.]+, but that fence is not in force", s.status())
+		require.Regexp(s.T, "has fenced shop-3 on [0-9.]+ with the tag", s.status())
+	})
+	withoutComments := func(name string, test func(s shop, original string)) {
+		onShop(t, "a tool removes the comments, and "+name, func(s shop) {
+			m := s.machine(1)
+			original := m.Text(config.PatroniPath)
+			s.Must(pauseShop)
+			m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, strings.ReplaceAll(m.Text(config.PatroniPath), " # etcdrill fence", ""))
+			printed, _ := s.run(startCluster)
+			require.Regexp(s.T, "NOT safe.*shop-2 .* has lost its comment", printed)
+			require.Equal(s.T, shopHosts[0], s.primaryHost())
+			require.False(s.T, s.machine(2).Patroni.HasNoFailover())
+			require.Regexp(s.T, "shop-2 .* has lost its comment.*postgres-fenced.*patroni.etcdrill-fence", s.status())
+			test(s, original)
+		})
+	}
+	withoutComments("the user removes the tag", func(s shop, original string) {
+		s.machine(1).Lay(config.PatroniPath, "postgres", "postgres", 0o640, original)
+		s.Must(startCluster)
+		s.requireBackWithoutFences()
+	})
+	withoutComments("the user keeps the tag", func(s shop, _ string) {
+		delete(s.machine(1).Files, view.FenceRecordPath(config.PatroniUnit))
+		require.NotContains(s.T, s.status(), "postgres-fenced")
+	})
+	onShop(t, "its Patroni is restarted", func(s shop) {
+		m := s.machine(1)
+		listProcess := func() {
+			m.Patroni.Process = &host.Process{
+				PID: 4000 + m.Patroni.Restarts, Unit: config.PatroniUnit, Args: []string{"patroni", config.PatroniPath},
+			}
+		}
+		listProcess()
+		op := s.Operator()
+		atFirstStart(op, func() {
+			m.StopPatroni()
+			m.StartPatroni()
+			listProcess()
+		})
+		s.MustAs(op, startAll)
+		s.requireBackWithoutFences()
+	})
+	onShop(t, "its Patroni misses the signal that the tag is gone", func(s shop) {
+		m := s.machine(1)
+		op := s.Operator()
+		atFirstStart(op, func() { m.Patroni.Deaf = true })
+		_, err := op.Do(startAll)
+		require.ErrorContains(s.T, err, "still reports the tag")
+		loaded := m.Patroni.Read
+		m.Patroni.Deaf = false
+		s.LetPatroniLoop(time.Minute) // that uses up the signal
+		m.Patroni.Read = loaded
+		s.MustAs(s.newAdminHost(), startCluster)
+		s.requireBackWithoutFences()
+	})
+	for name, before := range map[string]func(s shop){"the repair": func(shop) {}, "pausePatroni": func(s shop) { s.Must(pauseShop) }} {
+		onShop(t, "the signal of "+name+" ends a Patroni that is still loading", func(s shop) {
+			m := s.machine(1)
+			m.StopPatroni()
+			m.StartPatroni()
+			m.Patroni.LoadsSlowly = true
+			before(s)
+			s.MustAs(s.newAdminHost(), startAll)
+			s.requireBackWithoutFences()
+		})
+	}
 }
 
 func TestRowsAreGivenUpOnlyWithConsent(t *testing.T) {

@@ -57,6 +57,17 @@ func (i Instance) IsExcluded() bool {
 	return i.Fence.Excluded && !hasNewCopy
 }
 
+// HasUnmarkedTag reports whether the tag of a fence has lost its comment, as when a tool writes the YAML again.
+// It may be the user's own by now, so etcdrill neither removes nor forgets it.
+func (i Instance) HasUnmarkedTag() bool {
+	return i.Fence.AddedTag && i.Config.NoFailover && !i.Config.HasFenceTag
+}
+
+// LacksItsTag reports whether a fence relies on a tag that Patroni's file does not have, as after a playbook.
+func (i Instance) LacksItsTag() bool {
+	return i.Fence.Tagged && !i.Fence.Stopped && i.Config.Unreadable == nil && !i.Config.NoFailover
+}
+
 // DescribeFence says who has fenced some instances, and how. They have the same kind of fence.
 func DescribeFence(alike ...Instance) string {
 	switch names, fence := joinInstances(alike), alike[0].Fence; {
@@ -65,6 +76,11 @@ func DescribeFence(alike ...Instance) string {
 			"It stays fenced, with its Patroni stopped, until it has a new copy of the data"
 	case fence.Excluded:
 		return "a fence still keeps Patroni from making a new copy of the data for " + names
+	case alike[0].HasUnmarkedTag():
+		return "the tag nofailover that " + fence.By + " has set for " + names + " has lost its comment, " +
+			"so etcdrill cannot distinguish it from a tag of your own. It prevents a failover"
+	case alike[0].LacksItsTag():
+		return fence.By + " has fenced " + names + ", but that fence is not in force: Patroni's file lacks the tag nofailover"
 	case fence.Stopped:
 		return fence.By + " has fenced " + names + ": Patroni is stopped there, and cannot start"
 	default:
@@ -139,7 +155,7 @@ func (i Instance) CheckTagIsGone() error {
 	case i.Fence.Tagged:
 		return fmt.Errorf("%s is fenced with the tag nofailover", i)
 	case i.Status.Tags.ForbidPromotion() && !i.Config.NoFailover:
-		return fmt.Errorf("Patroni of %s still reports the tag nofailover; see its log for why the reload has failed", i)
+		return fmt.Errorf("Patroni of %s still reports the tag nofailover; reload it, and see its log if that fails", i)
 	}
 	return nil
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -79,6 +81,7 @@ func TestWhoIsFenced(t *testing.T) {
 	row("an instance has no data", o().a(aReplica, startedAt(1)).c("empty"), "fence tag:b tag:c")
 	row("the user has tagged the replica", o().b(aReplica, followsA, userTagged), "fence start")
 	row("and Patroni has not loaded that", o().b(aReplica, followsA, func(i *Instance) { i.Config.NoFailover = true }), "fence tag:b start")
+	row("an earlier run has tagged it", o().b(aReplica, followsA, userTagged, func(i *Instance) { i.Fence.By = "startMember" }), "fence tag:b start")
 	row("an excluded instance is no doubt", o().c("stopped replica diverged", excluded), "fence tag:b start")
 }
 
@@ -95,6 +98,13 @@ func TestWhenTheTagIsNotEnough(t *testing.T) {
 	row("its Patroni does not show its tags", o().a(aDownPrimary, portIsClosed).b(aDownReplica, followsA, hangs), "fence stop:b")
 	row("its Patroni waits for etcd", o().b(aDownReplica, followsA, portIsClosed), "fence tag:b start")
 	row("its Patroni has no file", o().b(aReplica, followsA, func(i *Instance) { i.Config.Path = "/missing" }), "fence stop:b start")
+	row("its file is not fully known", o().b(aReplica, followsA, func(i *Instance) { i.Config.Unreadable = errNotFound }), "fence stop:b start")
+	row("its Patroni runs outside its unit", o().b(aReplica, followsA, func(i *Instance) { i.PatroniRuns = false }), "fence stop:b start")
+	row("its Patroni runs below a script", o().with(viewtest.FactsOf(hostB, func(f *host.Facts) {
+		f.Processes = map[string][]host.Process{"patroni": {{PID: 8, Unit: "patroni.service"}}}
+	})).b(aReplica, followsA, func(i *Instance) { i.Config.Kind = clients.Patroni }), "fence stop:b start")
+	row("the user takes care of it", o().with(waiving("patroni-paused:"+hostB)), "fence+pause unfenced:b refuse")
+	row("or of all", o().with(waiving("patroni-paused")), "fence+pause unfenced:b refuse")
 	row("the tag has failed", o().with(failed(hostB, plan.StepTagPatroni)), "fence stop:b start")
 	row("so has the stop", o().with(failed(hostB, plan.StepTagPatroni, plan.StepStopPatroni)), "fence+pause unfenced:b refuse")
 	row("it takes a base backup", o().c("empty", busyWith(activity.BaseBackup)).with(failed(hostC, plan.StepTagPatroni)),

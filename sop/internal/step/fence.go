@@ -41,6 +41,9 @@ func fencesAfter(v view.View, r recovery.Return, target string) (all []recovery.
 		case isAmong(r.Tag, i):
 			i.Fence.By = cmp.Or(i.Fence.By, target)
 			i.Fence.Tagged = true
+			if i.PatroniRuns && !i.Answers() {
+				i.Fence.Units = textfmt.AppendNew(slices.Clone(i.Fence.Units), i.Config.Unit)
+			}
 		case isAmong(r.Stop, i):
 			i = withStop(v, i, target)
 		}

@@ -24,14 +24,20 @@ func (s pausedScope) lift(v view.View, fenced []recovery.Instance, needs ...plan
 		if i.IsExcluded() {
 			continue
 		}
-		if i.Fence.Tagged {
+		switch {
+		case i.Fence.Tagged:
 			untags = append(untags, unlessExcluded(i, untagPatroni(i, needs))...)
+		case i.CheckTagIsGone() != nil: // Patroni has missed the signal of an earlier run
+			again, loaded := untagPatroni(i, needs), s.awaitUntagged(v, i)
+			again.Until, again.Longer = loaded.Until, loaded.Longer
+			untags = append(untags, unlessExcluded(i, again)...)
 		}
 		finish := removeRecords(v, i)
 		if i.Fence.Stopped {
 			afterStops = append(afterStops, unlessExcluded(i, slices.Concat(undoStop(v, i, needs), finish)...)...)
 		} else {
-			afterTags = append(afterTags, unlessExcluded(i, slices.Insert(finish, 0, s.awaitUntagged(v, i))...)...)
+			steps := slices.Concat(startAfterSignal(v, i, needs), []plan.Step{s.awaitUntagged(v, i)}, finish)
+			afterTags = append(afterTags, unlessExcluded(i, steps...)...)
 		}
 	}
 	return slices.Concat(untags, afterTags, afterStops)
@@ -85,6 +91,16 @@ func (s pausedScope) awaitUntagged(v view.View, i recovery.Instance) plan.Step {
 	}
 }
 
+// startAfterSignal starts a tagged Patroni that the signal may have ended. systemd counts that as a clean exit.
+func startAfterSignal(v view.View, i recovery.Instance, needs []plan.Safeguard) []plan.Step {
+	if len(i.Fence.Units) == 0 || recovery.IsLeftAlone(v, i) || i.IsRetired() {
+		return nil
+	}
+	start := startAgain(i, i.Config.Unit)
+	start.Title = "start Patroni if the reload has ended it"
+	return []plan.Step{WithSafeguards(start, append(slices.Clip(needs), rewindsNoRows(i))...)}
+}
+
 func undoStop(v view.View, i recovery.Instance, needs []plan.Safeguard) []plan.Step {
 	needs = append(slices.Clip(needs), rewindsNoRows(i))
 	file := view.StartBlockPath(i.Config.Unit)
@@ -133,7 +149,14 @@ func removeRecords(v view.View, i recovery.Instance) (steps []plan.Step) {
 	if ofStop := view.PatroniStopRecordPath(i.Config.Unit); view.HostOrZero(v, i.Host).Facts.Files[ofStop].Exists {
 		steps = append(steps, RemoveFile(plan.StepRecordPatroniStart, i.Host, ofStop, title))
 	}
-	return append(steps, RemoveFile(plan.StepRecordPatroniStart, i.Host, view.FenceRecordPath(i.Config.Unit), title))
+	remove := RemoveFile(plan.StepRecordPatroniStart, i.Host, view.FenceRecordPath(i.Config.Unit), title)
+	remove.Until = plan.AnyOf(remove.Until, whenRead(i, func(now recovery.Instance, _ view.View) error {
+		if !now.HasUnmarkedTag() { // only the record keeps such a tag from being forgotten
+			return fmt.Errorf("%s has the record of a fence", now)
+		}
+		return nil
+	}))
+	return append(steps, remove)
 }
 
 // isProtected requires that the Patronis of a scope find a pause or a leader.

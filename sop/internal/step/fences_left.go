@@ -31,6 +31,11 @@ func FencesLeft(v view.View) (all []PostgresProblem) {
 				advice.Run(advice.TargetStartCluster).WithWaivers("rows-are-saved", waiver),
 			}
 			all = append(all, problem)
+		case i.HasUnmarkedTag():
+			problem := fenceProblem(v, i)
+			problem.Manual = fmt.Sprintf("on %s, remove it from Patroni's file once the cluster has a primary, "+
+				"or delete %s to keep it", i.Host, view.FenceRecordPath(i.Config.Unit))
+			all = append(all, problem)
 		case at >= 0:
 			alike[at] = append(alike[at], i)
 		default:
@@ -49,7 +54,7 @@ func FencesLeft(v view.View) (all []PostgresProblem) {
 
 func haveSameFence(a, b recovery.Instance) bool {
 	isAlike := a.Fence.By == b.Fence.By && a.Fence.Stopped == b.Fence.Stopped && a.Fence.Excluded == b.Fence.Excluded
-	return isAlike && a.Config.Prefix == b.Config.Prefix
+	return isAlike && a.LacksItsTag() == b.LacksItsTag() && a.Config.Prefix == b.Config.Prefix
 }
 
 // Exclusions returns a problem for each instance that stays fenced until it has a new copy of the data.

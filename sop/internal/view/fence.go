@@ -14,11 +14,14 @@ type Fence struct {
 	By string `json:"by"` // the name of the target
 	// Tagged is set from before the tag nofailover is written until Patroni was signaled that it is gone.
 	Tagged bool `json:"tagged,omitempty"`
+	// AddedTag is set if the file did not have the tag before. It shows whose tag that may be, if its comment gets lost.
+	AddedTag bool `json:"added_tag,omitempty"`
 	// SignaledPID is the process that was signaled to load the tag.
 	SignaledPID int `json:"signaled_pid,omitempty"`
 	// Stopped is set if Patroni is stopped, and StartBlock keeps it from starting.
 	Stopped bool `json:"stopped,omitempty"`
 	// Units are started again afterwards: Patroni's if it ran, and those that systemd stops together with it.
+	// With a tag, it has the unit of a Patroni that did not answer, because SIGHUP ends one that is still loading.
 	Units []string `json:"units,omitempty"`
 	// Excluded is set if a waiver has given up the instance's rows. The fence then stays until it has a new copy.
 	Excluded bool `json:"excluded,omitempty"`

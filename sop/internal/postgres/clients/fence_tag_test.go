@@ -62,17 +62,30 @@ func TestLiftingAFenceRestoresEveryByte(t *testing.T) {
 
 func TestWhichFilesCannotBeTagged(t *testing.T) {
 	for name, content := range map[string]string{
-		"not YAML":                       "scope: [",
-		"empty":                          "",
-		"JSON":                           `{"scope": "shop"}`,
-		"another key shares the tags":    "other: &t\n  nosync: true\ntags: *t\n",
-		"the section is written as null": "scope: shop\ntags: null\n",
+		"not YAML":                            "scope: [",
+		"empty":                               "",
+		"JSON":                                `{"scope": "shop"}`,
+		"no keys":                             "{}\n",
+		"the tags have an anchor":             "tags: &t\n  nosync: true\n  nofailover: false\nother: *t\n",
+		"the tag has an anchor":               "tags:\n  nofailover: &no false\n  nosync: *no\n",
+		"the brackets close on the next line": "scope: shop\ntags: {\n  }\n",
+		"another key shares the tags":         "other: &t\n  nosync: true\ntags: *t\n",
+		"the section is written as null":      "scope: shop\ntags: null\n",
 	} {
 		_, err := fencedClient.WithFenceTag(withPatroniFile(content))
 		require.Error(t, err, name)
 	}
 	_, err := fencedClient.WithFenceTag(host.Facts{})
-	require.Error(t, err, "Patroni has its settings in variables")
+	require.ErrorContains(t, err, "is missing", "Patroni has its settings in variables")
+	_, err = fencedClient.WithFenceTag(host.Facts{Files: map[string]host.File{
+		fencedClient.Path: {Exists: true, Content: []byte("scope: shop\n"), Problem: "Input/output error"},
+	}})
+	require.ErrorContains(t, err, "cannot be read")
+}
+
+func TestAnInvalidFileKeepsItsTag(t *testing.T) {
+	_, err := fencedClient.WithoutFenceTag(withPatroniFile(tagged(t, "scope: shop\n") + "name: [\n"))
+	require.ErrorContains(t, err, "not valid YAML")
 }
 
 func TestLiftingAFenceKeepsTheUsersEdits(t *testing.T) {

@@ -77,6 +77,17 @@ func KeepProcesses(facts, earlier host.Facts) map[string][]host.Process {
 	return all
 }
 
+// RestartedPatroniQuestion asks for the processes again if none of the kept ones is the main process of a Patroni's unit.
+// A Patroni that was restarted would otherwise seem to run below a script, and get no signal.
+func RestartedPatroniQuestion(facts host.Facts, found []Client) host.Question {
+	for _, c := range found {
+		if c.Kind == Patroni && facts.Units[c.Unit].PID != 0 && c.RunsBelowScript(facts) {
+			return host.Question{Processes: programs[Patroni]}
+		}
+	}
+	return host.Question{}
+}
+
 // Usual returns where Pigsty has Patroni or vip-manager.
 func Usual(k Kind) Client {
 	if k == VIPManager {

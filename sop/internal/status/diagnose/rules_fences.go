@@ -21,6 +21,9 @@ func fencesLeft(v view.View) (all []advice.Finding) {
 		if len(problem.Remedy) == 0 {
 			f.Advice = advice.Steps{advice.Say("The command that ends the pause of this cluster also lifts the fence.")}
 		}
+		if problem.Manual != "" {
+			f.Advice = advice.Steps{advice.Say("Decide whose tag it is: " + problem.Manual + "."), advice.Do(problem.Remedy...).Afterwards()}
+		}
 		all = append(all, f)
 	}
 	return all
