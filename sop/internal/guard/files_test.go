@@ -40,12 +40,10 @@ func TestFileInstalled(t *testing.T) {
 		file := host.File{Exists: true, Content: config.JoinDropIn(), Owner: owner, Group: group, Mode: mode}
 		return Voters(1).Edit(FileOn(A, config.JoinDropInPath, file))
 	}
-	const wanted = "not root:root 0644"
 	row := ErrorRows(t, guard.FileInstalled(plan.Install{Host: A, File: view.JoinDropIn}))
 	row("as etcdrill writes it", written("root", "root", 0o644), passes)
-	row("another owner", written("etcd", "root", 0o644), wanted)
-	row("another group", written("root", "etcd", 0o644), wanted)
-	row("another mode", written("root", "root", 0o666), wanted)
+	row("the site's owner, group and mode stay", written("etcd", "etcd", 0o600), passes)
+	row("another content", Voters(1).Edit(FileOn(A, config.JoinDropInPath, host.File{Exists: true})), "expected contents")
 }
 
 func TestDirExists(t *testing.T) {

@@ -171,6 +171,7 @@ func TestDangerousSettingIsFoundBeforeAClusterIsTakenDown(t *testing.T) {
 		g.PutFile(fake.Hosts[1], fake.TestDropIn, fake.WithoutFile+" --force-new-cluster")
 		p := g.Create()
 		p.Clean = new(true)
+		g.Waive = []string{"same-settings"} // that unit reads no configuration file either
 		g.Refusal(g.Operator(), p, "safe-settings")
 	})
 }

@@ -86,6 +86,9 @@ func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Sc
 	voters = slices.DeleteFunc(voters, func(l *view.Look) bool { return !view.IsOwnAnswer(*v, *l) })
 	if scope.Auth || scope.Who && view.ExtrasOf(v).ObservedAuth.Enabled { // use the first voter that responds
 		for _, l := range voters {
+			if l.Leader == 0 { // the request would only time out
+				continue
+			}
 			if c, err := s.MemberConn(ctx, l.Endpoint); err == nil {
 				asking, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 				l.Auth = s.readAuthState(asking, c)

@@ -45,12 +45,12 @@ func TestOnlyAPatroniWithEtcdIsAskedForPagesThatNeedIt(t *testing.T) {
 		want   []string
 	}{
 		"healthy":             {silentFor(time.Second), []string{"cluster", "config", "patroni"}},
-		"its loop is overdue": {silentFor(15 * time.Second), []string{"config", "patroni"}},
-		"it has lost the key": {silentFor(35 * time.Second), []string{"patroni"}},
+		"its loop is overdue": {silentFor(15 * time.Second), []string{"config", "liveness", "patroni"}},
+		"it has lost the key": {silentFor(35 * time.Second), []string{"liveness", "patroni"}},
 		"failsafe mode": {func(g *fake.Rig, pg *fake.Postgres) {
 			pg.Failsafe = true
 			silentFor(15*time.Second)(g, pg)
-		}, []string{"patroni"}},
+		}, []string{"liveness", "patroni"}},
 		"it has not noticed the outage": {func(g *fake.Rig, pg *fake.Postgres) {
 			for _, name := range fake.Hosts[:3] {
 				g.World.Machines[name].PowerOff()

@@ -38,6 +38,7 @@ func withBrokenDisk(n *viewtest.Node) {
 
 func withDatabase(n *viewtest.Node) {
 	control := make([]byte, 200)
+	binary.LittleEndian.PutUint32(control[8:], 1700) // its version
 	control = binary.LittleEndian.AppendUint32(control, crc32.Checksum(control, crc32.MakeTable(crc32.Castagnoli)))
 	pgFile(pgdata.ControlFile, host.File{Exists: true, Content: control})(n)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -106,6 +107,20 @@ func TestARebuildNeedsRootsPasswordOrConsent(t *testing.T) {
 		p.NoAuth = true
 		g.Must(p)
 		require.False(g.T, g.Etcd().Auth)
+	})
+}
+
+func TestARebuildFindsRootsPasswordOnTheMembers(t *testing.T) {
+	onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
+		g.WipeData(members...)
+		op := g.Operator()
+		op.Site.DialAs = func(user, _ string) observe.Dialer {
+			op.User = user
+			return op.Site.Dial
+		}
+		g.MustAs(op, rebuild(g))
+		require.True(g.T, g.Etcd().Auth)
+		require.Equal(g.T, fake.Secret, g.Etcd().Users["root"].Password)
 	})
 }
 

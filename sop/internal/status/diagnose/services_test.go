@@ -79,6 +79,7 @@ func (c *remedyCase) replaceDatabases(ids map[string]uint64) {
 		if slices.Contains(q.Files, controlFile) {
 			file := make([]byte, 288)
 			binary.LittleEndian.PutUint64(file, ids[name])
+			binary.LittleEndian.PutUint32(file[8:], 1700) // its version
 			file = binary.LittleEndian.AppendUint32(file, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
 			f.Files[controlFile] = host.File{Exists: ids[name] != 0, Content: file}
 		}
