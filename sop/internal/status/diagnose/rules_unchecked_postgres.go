@@ -75,15 +75,22 @@ func uncheckedInstancesBesidePrimary(v view.View) (all []advice.Finding) {
 			f.Advise(advice.Do(advice.StatusAsRoot()))
 		case i.WhyStateIsUnknown() != nil:
 			f.Instruct("Check on " + i.Host + " whether PostgreSQL runs, and copy its data before you start its Patroni.")
-		case i.Config.Unit == "" || i.Fence.Stopped || i.PatroniRuns:
-			f.Advise(advice.Do(recovery.SaveData(i)))
 		default:
-			f.Advise(advice.Do(recovery.StartPatroni(v, i, host.Start)).Afterwards().
-				Losing("any rows that only " + i.Host + " has; they stay in the copy"))
+			adviseCopy(v, &f, i)
 		}
 		all = append(all, f)
 	}
 	return all
+}
+
+func adviseCopy(v view.View, f *advice.Finding, i recovery.Instance) {
+	f.Instruct("Check that " + i.Host + " has room for a copy of " + i.Config.DataDir + ".")
+	if i.Config.Unit == "" || i.Fence.Stopped || i.PatroniRuns {
+		f.Advise(advice.Do(recovery.SaveData(i)).Afterwards())
+		return
+	}
+	f.Advise(advice.Do(recovery.StartPatroni(v, i, host.Start)).Afterwards().
+		Losing("any rows that only " + i.Host + " has; they stay in the copy"))
 }
 
 // otherPrimaryHost returns the host of another instance of the cluster that accepts writes, or "". If Patroni's
