@@ -45,8 +45,8 @@ func newRunState() *runState {
 }
 
 // markAudited marks a host as noted, and reports whether it was not marked before.
-func (a *runState) markAudited(name string) bool {
-	_, wasMarked := a.audited.LoadOrStore(name, true)
+func (s *runState) markAudited(name string) bool {
+	_, wasMarked := s.audited.LoadOrStore(name, true)
 	return !wasMarked
 }
 
