@@ -42,8 +42,8 @@ func activationBy(s plan.Step, own map[string]ownEdits, v view.View) plan.Activa
 		hidesSettings := func(h view.HostView) bool { return settingsNeedRoot(v, h.Name) }
 		return plan.Activation{NeedsRoot: slices.ContainsFunc(v.Hosts, hidesSettings)}
 	case plan.Install:
-		if a.File == view.Conf && a.State != config.StateNew {
-			return copiedSettings(v, a.Host)
+		if a.File == view.Conf {
+			return copiedSettings(v, a)
 		}
 	case plan.On:
 		if plan.TraitsOfAction(a).StartsEtcd && plan.IsEtcdUnit(v, a) && !own[a.Host].installsMember {
@@ -112,9 +112,14 @@ func settingsNeedRoot(v view.View, name string) bool {
 	return plan.IsHiddenError(in.Problem) || view.CheckReadableOn(v, name, in.Conf) != nil
 }
 
-// copiedSettings has what a new member takes from the others.
-func copiedSettings(v view.View, name string) plan.Activation {
-	carried := plan.JoiningSettings(v, name)
+// copiedSettings has what a new member takes from the others, or from the former members.
+func copiedSettings(v view.View, a plan.Install) plan.Activation {
+	var carried plan.CarriedSettings
+	if a.State == config.StateNew {
+		carried = plan.FoundingSettings(v, a.Host, a.Token)
+	} else {
+		carried = plan.JoiningSettings(v, a.Host)
+	}
 	return plan.Activation{
 		Values:    describeSettings(carried.Values, nil),
 		NeedsRoot: slices.ContainsFunc(carried.Unknown, plan.IsHiddenError),

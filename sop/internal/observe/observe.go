@@ -27,6 +27,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	if err := o.readAdminHost(ctx); err != nil {
 		return view.View{}, err
 	}
+	o.scope.Auth = o.scope.Auth || o.carriesAuthOver()
 	o.expectInstallations()
 
 	hosts := hostsToObserve(o.v, scope, o.last)
@@ -81,6 +82,13 @@ func (o *observation) readAdminHost(ctx context.Context) error {
 	view.ExtrasOf(&o.v).LockCheck = o.beginLockCheck()
 	o.readAdminState(ctx, &o.v, o.scope)
 	return nil
+}
+
+// carriesAuthOver reports whether a rebuild may enable authentication because the former cluster had it. The users
+// are not listed otherwise, because that request goes through the raft log, and a refused run must change nothing.
+func (o *observation) carriesAuthOver() bool {
+	hadAuth := view.AdminExtrasOf(&o.v.Admin).RecordedLostAuth != nil || view.ExtrasOf(&o.last).ObservedAuth.Enabled
+	return o.run.Founds && hadAuth
 }
 
 // expectInstallations decides where to look: where the last observation and the inventory put each member.

@@ -63,8 +63,8 @@ func (p CreateCluster) traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{ChangesVoters: inEveryView, Founds: true, CreatesWithoutAuth: !p.Auth, PausesPatroni: true}
 }
 
-// Asks implements ScopeWidener. Whether a rebuild inherits authentication is not known yet.
-func (p CreateCluster) Asks(s *view.Scope) { s.Auth = s.Auth || p.Auth || !p.NoAuth }
+// Asks implements ScopeWidener.
+func (p CreateCluster) Asks(s *view.Scope) { s.Auth = s.Auth || p.Auth }
 
 func overrideFlags(clean, protected *bool) string {
 	var s string
