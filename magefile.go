@@ -1,6 +1,6 @@
 //go:build mage
 
-// Code generated from sop/internal/target by "go generate ./cmd/..."; DO NOT EDIT.
+// Code generated from sop/target by "go generate ./cmd/..."; DO NOT EDIT.
 
 // Administration procedures for etcd clusters, and labs that test them.
 //
@@ -20,7 +20,7 @@ import (
 
 //mage:multiline
 
-// Each target is declared in sop/internal/target. The procedures are in sop/internal/procedure, in files
+// Each target is declared in sop/target. The procedures are in sop/procedure, in files
 // such as add_member.go. The code of the other targets is listed in cmd/cli/program.go.
 
 func init() {

@@ -26,14 +26,6 @@
 // [Unknown], because the run proves nothing. Every run leaves a directory with a [Summary], a
 // report, the journals, the clients' history and the members' logs.
 //
-// The other entry points are:
-//
-//   - [StartCluster]: a running [Cluster], without load or checks.
-//   - [Build]: a [Rig], on which a procedure of your own can run.
-//   - [Rehearse]: one procedure on a twin, a lab copy of a real cluster.
-//   - [Explore]: a search for the faults under which a command does harm.
-//   - [Drill] and [Bench]: a cluster's whole life under load, and its measurements.
-//
-// This package holds only aliases and thin wrappers. The code is in the packages under internal;
-// README.md has their map. The comment of each alias is generated, with its fields and methods.
+// This package has the names that the manual shows, and those keep working. Most are aliases. The packages
+// behind them describe the fields and methods, and may change in every other respect; README.md has their map.
 package scenarios

@@ -32,8 +32,8 @@
 // # Running a procedure
 //
 // A [Site] says where the inventory is and how hosts and members are reached. A [Runner] runs a
-// procedure on it, such as [AddMember], [RemoveMember], [Migrate], [Upgrade] or [Restore]. See
-// the example of [Runner.Do]. [Site.Examine] and [ReportOf] give what the command status prints.
+// procedure on it, such as [AddMember]; package sop/procedure has the others. See
+// the example of Runner.Do. Package sop/status/diagnose finds what the command status prints.
 //
 // Procedures are idempotent. After an interrupted run, the same procedure plans the remaining
 // steps. A change that cannot be finished is rolled back by another procedure, for example
@@ -49,8 +49,8 @@
 //
 // # Finding the fields of a type
 //
-// Most types here are aliases. The comment of each is generated from the type behind it, and has
-// all of its fields and methods:
+// This package has the names that the manual shows, and those keep working. Most are aliases. The packages
+// behind them describe the fields and methods, and may change in every other respect:
 //
-//	go doc github.com/etcdrill/etcdrill/sop.View
+//	go doc github.com/etcdrill/etcdrill/sop/view.View
 package sop

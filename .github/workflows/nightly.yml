@@ -102,7 +102,7 @@ jobs:
       - name: Test
         run: >-
           sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
-          go test ./scenarios/internal/runs/pghistory -v -count=1 -timeout=140m -run TestHistories
+          go test ./scenarios/runs/pghistory -v -count=1 -timeout=140m -run TestHistories
           -history.seed=${{ github.run_id }}00 -history.seeds=36 -history.keep="$PWD/histories"
       - name: Make the logs readable
         if: failure()

@@ -9,27 +9,28 @@ import (
 	"path/filepath"
 
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
 )
 
 // capture writes a description of the cluster. It replaces only an earlier capture.
 func (p Program) capture(ctx context.Context, c command.Call) error {
 	file := c.Args[0]
 	if _, err := capture.Read(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return exitf(sop.ExitUsage, "%s exists and is not a valid capture, so it is not replaced: remove it, or choose another name", file)
+		return exitf(output.ExitUsage, "%s exists and is not a valid capture, so it is not replaced: remove it, or choose another name", file)
 	}
 	if info, err := os.Stat(filepath.Dir(file)); err != nil || !info.IsDir() {
-		return exitf(sop.ExitUsage, "the directory %s does not exist: create it, or choose another file", filepath.Dir(file))
+		return exitf(output.ExitUsage, "the directory %s does not exist: create it, or choose another file", filepath.Dir(file))
 	}
 	s, err := p.open(ctx, c, access{readOnly: true, root: !c.Has("sudo") || c.Bool("sudo")})
 	if err != nil {
 		return failed(err)
 	}
 	defer s.close()
-	taken, err := s.site.Capture(ctx, c.List("hosts")...)
-	if errors.Is(err, sop.ErrNothingToCapture) {
+	taken, err := describe.Capture(ctx, s.site.Observer(), c.List("hosts")...)
+	if errors.Is(err, describe.ErrNothingToCapture) {
 		return infrastructure(err)
 	} else if err != nil {
 		return failed(err)

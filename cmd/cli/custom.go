@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // programWord begins any command line of etcdrill in a program with custom targets: "mage etcdrill status".
@@ -34,7 +35,7 @@ func Register(targets ...sop.Target) {
 	runHelper()
 	if err := register(targets); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
-		os.Exit(sop.ExitUsage)
+		os.Exit(output.ExitUsage)
 	}
 	line, isOurs := customLine(os.Args[1:])
 	isChild := waitsForRegister() && startedByEtcdrill()

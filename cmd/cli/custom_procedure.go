@@ -11,6 +11,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A customBuilder makes the procedures of a custom target.
@@ -19,15 +22,15 @@ type customBuilder sop.Target
 func (t customBuilder) build(call targetinfo.Call) (fmt.Stringer, error) {
 	title := call.Title
 	if len(call.Args) != len(t.Args) { // no parser has checked a Plan.GiveUp
-		return nil, exitf(sop.ExitUsage, "%s: it needs the arguments %v", title, t.Args)
+		return nil, exitf(output.ExitUsage, "%s: it needs the arguments %v", title, t.Args)
 	}
 	defer locatePanic(title, "Build")
 	p, err := t.Build(sop.TargetCall{Args: slices.Clone(call.Args), Options: call.Options, Began: call.Began})
 	switch {
-	case errors.As(err, new(*sop.Refusal)):
+	case errors.As(err, new(*plan.Refusal)):
 		return nil, err
 	case err != nil:
-		return nil, exitf(sop.ExitUsage, "%s: %w", title, err)
+		return nil, exitf(output.ExitUsage, "%s: %w", title, err)
 	case p == nil:
 		return nil, fmt.Errorf("%s: Build returned neither a procedure nor an error", title)
 	}
@@ -38,49 +41,49 @@ func (t customBuilder) build(call targetinfo.Call) (fmt.Stringer, error) {
 // finds its journal, and it reports mistakes in the user's code.
 type customProcedure struct {
 	title    string
-	inner    sop.Procedure
+	inner    plan.Procedure
 	files    []string
 	declared []sop.TargetSafeguard
 }
 
-func (p customProcedure) String() string        { return p.title }
-func (p customProcedure) Unwrap() sop.Procedure { return p.inner }
+func (p customProcedure) String() string         { return p.title }
+func (p customProcedure) Unwrap() plan.Procedure { return p.inner }
 
 // FilesToRead is called by the engine.
 func (p customProcedure) FilesToRead() []string { return p.files }
 
-func (p customProcedure) Plan(v sop.View) (sop.Plan, error) {
+func (p customProcedure) Plan(v view.View) (plan.Plan, error) {
 	defer locatePanic(p.title, "Plan")
-	plan, err := p.inner.Plan(v)
+	pl, err := p.inner.Plan(v)
 	if err != nil {
-		return sop.Plan{}, err
+		return plan.Plan{}, err
 	}
-	plan.Needs = p.safeguards(plan.Needs)
-	plan.Reached = p.safeguards(plan.Reached)
-	plan.Stages = slices.Clone(plan.Stages)
-	for i, stage := range plan.Stages {
-		plan.Stages[i].Steps = nil
+	pl.Needs = p.safeguards(pl.Needs)
+	pl.Reached = p.safeguards(pl.Reached)
+	pl.Stages = slices.Clone(pl.Stages)
+	for i, stage := range pl.Stages {
+		pl.Stages[i].Steps = nil
 		for _, s := range stage.Steps {
 			if s.ID == "" || s.Until == nil {
-				return sop.Plan{}, fmt.Errorf("%s has an invalid plan: step %q needs both an ID and a condition Until",
+				return plan.Plan{}, fmt.Errorf("%s has an invalid plan: step %q needs both an ID and a condition Until",
 					p.title, s.Title)
 			}
-			if s.Act != nil && sop.KindOf(s.Act) == "" {
-				return sop.Plan{}, fmt.Errorf("%s has an invalid plan: etcdrill cannot run the action %T of step %q; "+
+			if s.Act != nil && plan.KindOf(s.Act) == "" {
+				return plan.Plan{}, fmt.Errorf("%s has an invalid plan: etcdrill cannot run the action %T of step %q; "+
 					"use a value of a type in package sop, such as sop.On", p.title, s.Act, s.Title)
 			}
 			s.Until = p.condition("Until of step "+string(s.ID), s.Until)
 			s.Needs = p.safeguards(s.Needs)
-			if call, ok := s.Act.(sop.CallEtcd); ok && call.Func != nil {
+			if call, ok := s.Act.(plan.CallEtcd); ok && call.Func != nil {
 				s.Act = p.function("Func of step "+string(s.ID), call)
 			}
-			plan.Stages[i].Steps = append(plan.Stages[i].Steps, s)
+			pl.Stages[i].Steps = append(pl.Stages[i].Steps, s)
 		}
 	}
-	return plan, nil
+	return pl, nil
 }
 
-func (p customProcedure) safeguards(all []sop.Safeguard) []sop.Safeguard {
+func (p customProcedure) safeguards(all []plan.Safeguard) []plan.Safeguard {
 	all = slices.Clone(all)
 	for i, s := range all {
 		all[i].Holds = p.condition("safeguard "+s.Name, s.Holds)
@@ -93,14 +96,14 @@ func (p customProcedure) safeguards(all []sop.Safeguard) []sop.Safeguard {
 	return all
 }
 
-func (p customProcedure) condition(place string, holds sop.Condition) sop.Condition {
-	return func(v sop.View) error {
+func (p customProcedure) condition(place string, holds plan.Condition) plan.Condition {
+	return func(v view.View) error {
 		defer locatePanic(p.title, place)
 		return holds(v)
 	}
 }
 
-func (p customProcedure) function(place string, call sop.CallEtcd) sop.CallEtcd {
+func (p customProcedure) function(place string, call plan.CallEtcd) plan.CallEtcd {
 	inner := call.Func
 	call.Func = func(ctx context.Context, c *clientv3.Client) error {
 		defer locatePanic(p.title, place)

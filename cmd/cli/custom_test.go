@@ -11,12 +11,16 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func validTarget(name string) sop.Target {
 	return sop.Target{
-		Name: name, Summary: "restarts", Args: []string{"HOST"}, Steps: []sop.StepID{sop.StepRestart},
-		Build: func(c sop.TargetCall) (sop.Procedure, error) { return sop.Restart{Since: c.Began}, nil },
+		Name: name, Summary: "restarts", Args: []string{"HOST"}, Steps: []plan.StepID{plan.StepRestart},
+		Build: func(c sop.TargetCall) (plan.Procedure, error) { return procedure.Restart{Since: c.Began}, nil },
 	}
 }
 
@@ -72,42 +76,42 @@ func TestCustomCommandLines(t *testing.T) {
 	require.ErrorContains(t, command.Check([]string{"backup"}, command.Targets()), "HOST is missing")
 }
 
-type planFunc func() sop.Plan
+type planFunc func() plan.Plan
 
-func (planFunc) String() string                    { return "mine" }
-func (f planFunc) Plan(sop.View) (sop.Plan, error) { return f(), nil }
+func (planFunc) String() string                      { return "mine" }
+func (f planFunc) Plan(view.View) (plan.Plan, error) { return f(), nil }
 
 func TestMistakesInCustomCode(t *testing.T) {
-	build := func(f func(sop.TargetCall) (sop.Procedure, error)) error {
+	build := func(f func(sop.TargetCall) (plan.Procedure, error)) error {
 		_, err := customBuilder{Build: f}.build(targetinfo.Call{Title: "drain"})
 		return err
 	}
 	for status, err := range map[int]error{
-		sop.ExitUsage: errors.New("no such rack"), sop.ExitRefused: &sop.Refusal{}, sop.ExitFailed: nil,
+		output.ExitUsage: errors.New("no such rack"), output.ExitRefused: &plan.Refusal{}, output.ExitFailed: nil,
 	} {
-		require.Equal(t, status, ExitStatus(build(func(sop.TargetCall) (sop.Procedure, error) { return nil, err })))
+		require.Equal(t, status, ExitStatus(build(func(sop.TargetCall) (plan.Procedure, error) { return nil, err })))
 	}
 
-	bug := func(sop.View) error { panic("a bug") }
-	needs := []sop.Safeguard{{Name: "mine", Holds: bug}}
-	planOf := func(s sop.Step) (sop.Plan, error) {
-		return customProcedure{title: "drain", inner: planFunc(func() sop.Plan {
-			return sop.Plan{Stages: []sop.Stage{{Steps: []sop.Step{s}}}}
-		})}.Plan(sop.View{})
+	bug := func(view.View) error { panic("a bug") }
+	needs := []plan.Safeguard{{Name: "mine", Holds: bug}}
+	planOf := func(s plan.Step) (plan.Plan, error) {
+		return customProcedure{title: "drain", inner: planFunc(func() plan.Plan {
+			return plan.Plan{Stages: []plan.Stage{{Steps: []plan.Step{s}}}}
+		})}.Plan(view.View{})
 	}
-	for _, s := range []sop.Step{{ID: "wait"}, {Until: bug}} {
+	for _, s := range []plan.Step{{ID: "wait"}, {Until: bug}} {
 		_, err := planOf(s)
 		require.ErrorContains(t, err, "needs both an ID and a condition")
 	}
-	_, err := planOf(sop.Step{ID: "call", Until: bug, Act: struct{ sop.Act }{}})
+	_, err := planOf(plan.Step{ID: "call", Until: bug, Act: struct{ plan.Act }{}})
 	require.ErrorContains(t, err, "cannot run the action")
-	plan, err := planOf(sop.Step{ID: "wait", Until: bug, Needs: needs})
+	plan, err := planOf(plan.Step{ID: "wait", Until: bug, Needs: needs})
 	require.NoError(t, err)
 	for place, call := range map[string]func(){
 		"Build":              func() { _ = build(nil) },
-		"Plan":               func() { _, _ = customProcedure{title: "drain", inner: planFunc(nil)}.Plan(sop.View{}) },
-		"Until of step wait": func() { _ = plan.Steps()[0].Until(sop.View{}) },
-		"safeguard mine":     func() { _ = plan.Steps()[0].Needs[0].Holds(sop.View{}) },
+		"Plan":               func() { _, _ = customProcedure{title: "drain", inner: planFunc(nil)}.Plan(view.View{}) },
+		"Until of step wait": func() { _ = plan.Steps()[0].Until(view.View{}) },
+		"safeguard mine":     func() { _ = plan.Steps()[0].Needs[0].Holds(view.View{}) },
 	} {
 		func() {
 			defer func() { require.Contains(t, recover(), "drain panicked in "+place+": ") }()

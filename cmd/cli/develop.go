@@ -15,8 +15,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/cmd/internal/testjson"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // goTest is the start of every test command. Tests in labs mostly wait for etcd, so more
@@ -51,7 +51,7 @@ func (p Program) testedPackages(ctx context.Context, c command.Call) ([]string, 
 	p.Stdout = &listed
 	err := p.develop(ctx, c, []string{
 		"go", "list", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}",
-		"./sop/internal/procedure", "./lab/embedded/...", "./sop/host/ssh", "./sop/internal/engine", "./...",
+		"./sop/procedure", "./lab/embedded/...", "./sop/host/ssh", "./sop/engine", "./...",
 	})
 	return strings.Fields(listed.String()), err
 }
@@ -80,12 +80,12 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 
 // summarizeTests runs go test -json, and prints each package as it ends.
 func (p Program) summarizeTests(ctx context.Context, c command.Call, commands [][]string) error {
-	events, output := io.Pipe()
+	events, out := io.Pipe()
 	piped := p
-	piped.Stdout = output
+	piped.Stdout = out
 	ended := make(chan error, 1)
 	go func() {
-		defer output.Close()
+		defer out.Close()
 		var first error
 		for _, args := range commands { // also after a failure, so that one run shows all
 			first = cmp.Or(first, piped.develop(ctx, c, args))
@@ -96,7 +96,7 @@ func (p Program) summarizeTests(ctx context.Context, c command.Call, commands []
 	events.Close()
 	err := <-ended
 	if failure != nil && ctx.Err() == nil {
-		return exitf(sop.ExitFailed, "%w", failure)
+		return exitf(output.ExitFailed, "%w", failure)
 	}
 	return err
 }
@@ -114,7 +114,7 @@ func (p Program) check(ctx context.Context, c command.Call) error {
 		[]string{".ci/vuln"},
 		[]string{".ci/race", "all"},
 		goTest("./sop/...", "./cmd/...", "./internal/..."),
-		goTest("./sop/internal/engine", "./sop/internal/procedure", "./sop/internal/step", "-sweep.points=3", "-sweep.seed=0"),
+		goTest("./sop/engine", "./sop/procedure", "./sop/internal/step", "-sweep.points=3", "-sweep.seed=0"),
 		goTest("./scenarios", "./scenarios/internal/..."),
 		goTest("-p=1", "./scenarios/e2e/..."), // each fills the machine with labs
 		goTest("./scenarios/e2e/containers", "-run=^TestStory$", "-stories"),
@@ -126,10 +126,10 @@ func (p Program) check(ctx context.Context, c command.Call) error {
 func (p Program) develop(ctx context.Context, c command.Call, commands ...[]string) error {
 	const needs = "%s is for developing etcdrill, and needs Go and the source tree"
 	if _, err := exec.LookPath("go"); err != nil {
-		return exitf(sop.ExitFailed, needs+" (%v)", c.Target, err)
+		return exitf(output.ExitFailed, needs+" (%v)", c.Target, err)
 	}
 	if _, err := os.Stat("magefile.go"); err != nil {
-		return exitf(sop.ExitFailed, needs+"; run it in the directory of magefile.go", c.Target)
+		return exitf(output.ExitFailed, needs+"; run it in the directory of magefile.go", c.Target)
 	}
 	for _, args := range commands {
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
@@ -137,9 +137,9 @@ func (p Program) develop(ctx context.Context, c command.Call, commands ...[]stri
 		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 		cmd.WaitDelay = 4 * time.Second // less than mage leaves
 		if err := cmd.Run(); ctx.Err() != nil {
-			return exitf(sop.ExitInterrupted, "%s: interrupted", c.Target)
+			return exitf(output.ExitInterrupted, "%s: interrupted", c.Target)
 		} else if err != nil {
-			return exitf(sop.ExitFailed, "%s: %v", strings.Join(args, " "), err)
+			return exitf(output.ExitFailed, "%s: %v", strings.Join(args, " "), err)
 		}
 	}
 	return nil

@@ -7,18 +7,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // showPlan prints the plan of a procedure.
-func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
-	r := &sop.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
+func (s *session) showPlan(ctx context.Context, p plan.Procedure) error {
+	r := &engine.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
 	explain := r.Explain
 	if s.call.Bool("sudo") {
 		explain = r.ExplainFully
 	}
 	plan, v, err := explain(ctx, p)
-	res := sop.Result{Plan: plan, View: v}
+	res := engine.Result{Plan: plan, View: v}
 	fail := func(err error) error { return s.finish(p, res, err) }
 	if v.Wanted.Name != "" {
 		s.printHeader(v)
@@ -51,13 +53,13 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 	case hash == "":
 		return failed(errors.New("-expect cannot be checked, because only root can read a part of this plan; add -sudo"))
 	default:
-		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, reviewed, hash))
+		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", engine.ErrPlanChanged, reviewed, hash))
 	}
 	return dryRunRefusal(p, plan.Objections(v, r.Waive...))
 }
 
 // resolutionText says how to resolve the first refusal that a dry run has shown.
-func (s *session) resolutionText(p sop.Procedure, res sop.Result, refusals []*sop.Refusal) string {
+func (s *session) resolutionText(p plan.Procedure, res engine.Result, refusals []*plan.Refusal) string {
 	if len(refusals) == 0 {
 		return ""
 	}
@@ -69,7 +71,7 @@ func (s *session) resolutionText(p sop.Procedure, res sop.Result, refusals []*so
 }
 
 // planText is the plan for a reviewer, or with -verbose every step with its manual command.
-func (s *session) planText(plan sop.Plan, v sop.View) string {
+func (s *session) planText(plan plan.Plan, v view.View) string {
 	if s.call.Bool("verbose") || plan.Empty() {
 		return plan.Details(v, waived(s.call)...)
 	}
@@ -77,7 +79,7 @@ func (s *session) planText(plan sop.Plan, v sop.View) string {
 }
 
 // planEnding returns the commands that can follow a dry run.
-func (s *session) planEnding(plan sop.Plan, v sop.View) string {
+func (s *session) planEnding(plan plan.Plan, v view.View) string {
 	if plan.Empty() {
 		return ""
 	}

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // An exitError has an exit status. Mage looks for its ExitStatus method.
@@ -24,7 +26,7 @@ func ExitStatus(err error) int {
 	if e, ok := errors.AsType[exitError](err); ok {
 		return e.status
 	}
-	return sop.ExitStatus(err, false)
+	return output.ExitStatus(err, false)
 }
 
 func exit(status int, err error) error { return exitError{err, status} }
@@ -43,7 +45,7 @@ func failed(err error) error {
 	if err == nil {
 		return nil
 	}
-	if r, ok := errors.AsType[*sop.Refusal](err); ok {
+	if r, ok := errors.AsType[*plan.Refusal](err); ok {
 		return exitText(ExitStatus(err), r.Text())
 	}
 	return exit(ExitStatus(err), err)
@@ -54,30 +56,30 @@ func infrastructure(err error) error {
 	if err == nil {
 		return nil
 	}
-	return failed(fmt.Errorf("%w: %w", sop.ErrGround, err))
+	return failed(fmt.Errorf("%w: %w", view.ErrGround, err))
 }
 
-var verdictStatus = map[scenarios.Verdict]int{
-	scenarios.Pass:      sop.ExitOK,
-	scenarios.Violation: sop.ExitFailed,
-	scenarios.Unknown:   sop.ExitUndecided,
-	scenarios.Infra:     sop.ExitInfrastructure,
+var verdictStatus = map[result.Verdict]int{
+	result.Pass:      output.ExitOK,
+	result.Violation: output.ExitFailed,
+	result.Unknown:   output.ExitUndecided,
+	result.Infra:     output.ExitInfrastructure,
 }
 
 // judged picks the exit status of a drill, a rehearsal or a scenario run.
-func judged(ctx context.Context, verdict scenarios.Verdict, err error) error {
+func judged(ctx context.Context, verdict result.Verdict, err error) error {
 	text := fmt.Sprintf("the verdict is %s", verdict)
 	if err != nil {
 		text += fmt.Sprintf(": %v", err)
 	}
 	switch status, known := verdictStatus[verdict]; {
-	case ctx.Err() != nil && verdict != scenarios.Violation: // a violation that was found still counts
-		return exitText(sop.ExitInterrupted, "interrupted")
-	case err != nil && (!known || status == sop.ExitOK):
-		return exitText(sop.ExitInfrastructure, text)
+	case ctx.Err() != nil && verdict != result.Violation: // a violation that was found still counts
+		return exitText(output.ExitInterrupted, "interrupted")
+	case err != nil && (!known || status == output.ExitOK):
+		return exitText(output.ExitInfrastructure, text)
 	case !known:
-		return exitText(sop.ExitUndecided, text)
-	case status != sop.ExitOK:
+		return exitText(output.ExitUndecided, text)
+	case status != output.ExitOK:
 		return exitText(status, text)
 	}
 	return nil

@@ -6,15 +6,15 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/manual"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 func (p Program) help(_ context.Context, c command.Call) (err error) {
 	text := manual.Overview(command.Targets(), p.called())
 	if c.Has("topic") {
 		if text, err = manual.Topic(c.Text("topic"), command.Targets(), p.called()); err != nil {
-			return exit(sop.ExitUsage, err)
+			return exit(output.ExitUsage, err)
 		}
 	}
 	_, err = fmt.Fprint(p.Stdout, text)
@@ -24,7 +24,7 @@ func (p Program) help(_ context.Context, c command.Call) (err error) {
 func (p Program) completion(_ context.Context, c command.Call) error {
 	err := manual.Script(p.Stdout, c.Args[0])
 	if errors.Is(err, command.ErrUsage) {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	return failed(err)
 }

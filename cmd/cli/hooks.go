@@ -8,16 +8,18 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/moment/hook"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 // hooks let the scenario harness stop, kill and sabotage a run. The zero value does nothing.
 type hooks struct {
-	daysAhead int             // see laterDiagnoses
-	point     func(sop.Point) // called at each kill point; may be nil
-	gate      *scenarios.Gate
-	mutant    scenarios.Mutant
+	daysAhead int                // see laterDiagnoses
+	point     func(engine.Point) // called at each kill point; may be nil
+	gate      *hook.Gate
+	mutant    runner.Mutant
 
 	isRehearsal       bool            // the lab is the twin of a runbook
 	productionAnswers map[string]bool // see targetinfo.TwinData
@@ -38,26 +40,26 @@ func (s *session) openHooks() (h hooks, err error) {
 	h.isRehearsal = get(targetinfo.EnvRehearsal) != ""
 	_ = json.Unmarshal([]byte(get(targetinfo.EnvRehearsal)), &h.productionAnswers) // without them, the twin's keys decide
 	// The number of the kill point to die at, and a file that gets a line for each point.
-	if h.point, err = scenarios.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
+	if h.point, err = hook.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
 		return h, err
 	}
 	// The name of a deliberately wrong implementation.
 	if name := get("ETCDRILL_MUTANT"); name != "" {
-		if h.mutant, err = scenarios.MutantNamed(name); err != nil {
+		if h.mutant, err = runner.MutantNamed(name); err != nil {
 			return h, fmt.Errorf("ETCDRILL_MUTANT: %w", err)
 		}
 		h.mutant.Spoil(s.site)
 	}
 	// A unix socket at which the run waits at each of its moments.
 	if socket := get("ETCDRILL_GATE"); socket != "" {
-		if h.gate, err = scenarios.EnterGate(socket); err != nil {
+		if h.gate, err = hook.EnterGate(socket); err != nil {
 			return h, fmt.Errorf("ETCDRILL_GATE: %w", err)
 		}
 		h.point = h.gate.Point
 	}
 	// How long to wait for a leader.
 	if text := get("ETCDRILL_ELECTING"); text != "" {
-		if s.site.Deadlines[sop.Electing], err = time.ParseDuration(text); err != nil {
+		if s.site.Deadlines[plan.Electing], err = time.ParseDuration(text); err != nil {
 			return h, fmt.Errorf("ETCDRILL_ELECTING: %w", err)
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"syscall"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // In a magefile that imports cmd/targets, the command line and the process belong to the user.
@@ -50,7 +50,7 @@ func MageImported(ctx context.Context, target string, params ...any) error {
 	}
 	called, err := checkTyped(c, os.Args[1:])
 	if err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	words := append([]string{c.Target}, c.Args...)
 	for _, name := range slices.Sorted(maps.Keys(c.Flags)) {
@@ -105,10 +105,10 @@ func checkTyped(c command.Call, args []string) (called string, err error) {
 func runChild(ctx context.Context, called string, words []string) error {
 	request, err := command.Read(words, command.Targets())
 	if err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	if err := checkOptionsPassed(request.Calls[0], os.Args[1:]); err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	if len(targetinfo.Registered()) > 0 {
 		called = customCommand()

@@ -7,9 +7,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // inventoryPaths finds the sources of the inventory, as absolute paths.
@@ -18,16 +18,16 @@ func inventoryPaths(config *inventory.Config) ([]string, error) {
 	if !set {
 		paths, err := config.Locate()
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w: name it with INVENTORY=FILE", sop.ErrInventory, err)
+			return nil, fmt.Errorf("%w: %w: name it with INVENTORY=FILE", view.ErrInventory, err)
 		}
 		return paths, nil
 	}
 	if path == "" { // a user who wanted a lab must not get production
-		return nil, fmt.Errorf("%w: INVENTORY is empty, perhaps because lab:up failed: set it to a file, or unset it", sop.ErrInventory)
+		return nil, fmt.Errorf("%w: INVENTORY is empty, perhaps because lab:up failed: set it to a file, or unset it", view.ErrInventory)
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		return nil, fmt.Errorf("%w: %w", view.ErrInventory, err)
 	}
 	return []string{path}, nil
 }
@@ -48,7 +48,7 @@ func (p Program) loadInventory(ctx context.Context, paths ...string) (inv *inven
 		return nil, "", err
 	}
 	if group, err = inv.Choose(os.Getenv(envCluster)); err != nil {
-		return nil, "", fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		return nil, "", fmt.Errorf("%w: %w", view.ErrInventory, err)
 	}
 	return inv, group, nil
 }
@@ -68,7 +68,7 @@ func (p Program) loadAllGroups(ctx context.Context, paths ...string) (inv *inven
 	if inv, err = loader.Load(ctx, paths[0]); ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {
-		return nil, fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		return nil, fmt.Errorf("%w: %w", view.ErrInventory, err)
 	}
 	return inv, nil
 }
@@ -79,7 +79,7 @@ func (p Program) inventoryCheck(ctx context.Context, c command.Call) error {
 	inv, group, err := p.loadInventory(ctx)
 	if err == nil {
 		if report, err = inv.Report(group); err != nil {
-			err = fmt.Errorf("%w: %w", sop.ErrInventory, err)
+			err = fmt.Errorf("%w: %w", view.ErrInventory, err)
 		}
 	}
 	if err != nil {
@@ -96,7 +96,7 @@ func (p Program) inventoryCheck(ctx context.Context, c command.Call) error {
 		_, err = fmt.Fprint(p.Stdout, report.Text())
 	}
 	if err == nil && len(report.Errors) > 0 {
-		err = fmt.Errorf("%w %s has errors; procedures refuse to run until they are corrected", sop.ErrInventory, inv.Path)
+		err = fmt.Errorf("%w %s has errors; procedures refuse to run until they are corrected", view.ErrInventory, inv.Path)
 	}
 	return failed(err)
 }

@@ -13,10 +13,12 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // inventoryInit prints an inventory for the cluster of a host.
@@ -27,7 +29,7 @@ func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 	}
 	inv, err := inventoryOfOne(name, user)
 	if err != nil {
-		return exitf(sop.ExitUsage, "%q is not a host name or an IP address; put a port or other SSH options in ~/.ssh/config", name)
+		return exitf(output.ExitUsage, "%q is not a host name or an IP address; put a port or other SSH options in ~/.ssh/config", name)
 	}
 	mark, err := labMark()
 	if err != nil {
@@ -50,7 +52,7 @@ func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 	if unit != "" {
 		unit = strings.TrimSuffix(unit, ".service") + ".service"
 	}
-	text, notes, err := s.site.DraftInventory(ctx, s.inv.Host(name), unit, s.caller())
+	text, notes, err := describe.DraftInventory(ctx, s.site.Observer(), s.inv.Host(name), unit, s.caller())
 	switch {
 	case errors.Is(err, host.ErrSudoPassword):
 		return infrastructure(fmt.Errorf("%w; add -askBecomePass, or -sudo=false to read only what your login can", err))
@@ -92,7 +94,7 @@ func labMark() (string, error) {
 	path, _ := inventoryPath() // none is needed
 	content, err := os.ReadFile(path)
 	if _, set := os.LookupEnv(envInventory); set && len(content) == 0 && !errors.Is(err, syscall.EISDIR) {
-		return "", fmt.Errorf("%w: INVENTORY names no file, or an empty one: unset it, or set it to the inventory of a lab", sop.ErrInventory)
+		return "", fmt.Errorf("%w: INVENTORY names no file, or an empty one: unset it, or set it to the inventory of a lab", view.ErrInventory)
 	}
 	for line := range bytes.Lines(content) {
 		_, isEmbedded := embedded.SocketOf(line)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestInventoryOfOne(t *testing.T) {
@@ -23,7 +23,7 @@ func TestInventoryCheckRefusesAnOversizedGroup(t *testing.T) {
 	p := programFor(t, "inventory:check")
 	require.NoError(t, os.WriteFile(os.Getenv(envInventory), []byte("etcd:\n  hosts:\n    db[1:2000]:\n"), 0o600))
 	err := p.inventoryCheck(t.Context(), p.call)
-	require.ErrorIs(t, err, sop.ErrInventory)
+	require.ErrorIs(t, err, view.ErrInventory)
 	require.ErrorContains(t, err, "has 2000 hosts")
 }
 
@@ -34,5 +34,5 @@ func TestEmptiedInventoryIsNotTakenForProduction(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.Truncate(os.Getenv(envInventory), 0))
 	_, err = labMark()
-	require.ErrorIs(t, err, sop.ErrInventory)
+	require.ErrorIs(t, err, view.ErrInventory)
 }

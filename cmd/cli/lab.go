@@ -13,9 +13,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // A labEntry is one lab of either kind.
@@ -68,14 +68,14 @@ func allLabs(ctx context.Context) ([]labEntry, error) {
 func chooseLab(ctx context.Context, name string) (*labEntry, error) {
 	labs, err := allLabs(ctx)
 	if err != nil {
-		return nil, exit(sop.ExitInfrastructure, err)
+		return nil, exit(output.ExitInfrastructure, err)
 	}
 	labs = slices.DeleteFunc(labs, func(l labEntry) bool { return name != "" && l.name != name })
 	switch {
 	case len(labs) == 1:
 		return &labs[0], nil
 	case len(labs) == 0 && name != "":
-		return nil, exitf(sop.ExitUsage, "there is no lab %s: lab:list shows the labs", name)
+		return nil, exitf(output.ExitUsage, "there is no lab %s: lab:list shows the labs", name)
 	case len(labs) == 0:
 		return nil, nil
 	}
@@ -86,7 +86,7 @@ func chooseLab(ctx context.Context, name string) (*labEntry, error) {
 		}
 		names = append(names, l.name)
 	}
-	return nil, exitf(sop.ExitUsage, "there are several labs: choose one with -name=%s", strings.Join(names, ", -name="))
+	return nil, exitf(output.ExitUsage, "there are several labs: choose one with -name=%s", strings.Join(names, ", -name="))
 }
 
 func (p Program) labDown(ctx context.Context, c command.Call) error {
@@ -99,7 +99,7 @@ func (p Program) labDown(ctx context.Context, c command.Call) error {
 		return nil
 	}
 	if err := lab.down(ctx); err != nil {
-		return exit(sop.ExitInfrastructure, err)
+		return exit(output.ExitInfrastructure, err)
 	}
 	fmt.Fprintf(p.Stderr, "lab %s is down\n", lab.name)
 	if others, err := allLabs(ctx); err == nil && len(others) > 0 { // lab:list reports an error
@@ -119,7 +119,7 @@ func joinNames(labs []labEntry) string {
 func (p Program) labList(ctx context.Context, _ command.Call) error {
 	labs, err := allLabs(ctx)
 	if err != nil {
-		return exit(sop.ExitInfrastructure, err)
+		return exit(output.ExitInfrastructure, err)
 	}
 	var errs []error
 	for _, l := range labs {
@@ -146,7 +146,7 @@ func (l labEntry) activeFaults() ([]string, error) {
 func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 	root, err := labdir.Embedded()
 	if err != nil {
-		return exit(sop.ExitInfrastructure, err)
+		return exit(output.ExitInfrastructure, err)
 	}
 	checks := embedded.Doctor(ctx, root)
 	fmt.Fprint(p.Stdout, embedded.Text(checks))
@@ -165,7 +165,7 @@ func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 	}
 	for _, c := range checks {
 		if c.Needed && !c.OK {
-			return exitf(sop.ExitInfrastructure, "this machine cannot run a lab: the check %q failed", c.Name)
+			return exitf(output.ExitInfrastructure, "this machine cannot run a lab: the check %q failed", c.Name)
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func (p Program) labDoctor(ctx context.Context, _ command.Call) error {
 
 func (p Program) labHeal(ctx context.Context, c command.Call) error {
 	if c.Has("name") {
-		return inLab(ctx, c, func(lab *scenarios.RunningLab) error {
+		return inLab(ctx, c, func(lab *interactive.RunningLab) error {
 			done, err := lab.Heal(ctx)
 			for _, line := range done {
 				fmt.Fprintln(p.Stdout, line)
@@ -186,7 +186,7 @@ func (p Program) labHeal(ctx context.Context, c command.Call) error {
 	}
 	root, err := labdir.Embedded()
 	if err != nil {
-		return exit(sop.ExitInfrastructure, err)
+		return exit(output.ExitInfrastructure, err)
 	}
 	if labs, err := allLabs(ctx); err == nil && len(labs) > 1 { // the steps below report an error
 		fmt.Fprintf(p.Stderr, "healing all %d labs on this machine: %s; -name= chooses one\n", len(labs), joinNames(labs))
@@ -216,7 +216,7 @@ func healContainerFaults(ctx context.Context, root string) (done []string, err e
 		if active, _ := fault.Active(i.Dir); len(active) == 0 || i.State == "dead" {
 			continue
 		}
-		err = errors.Join(err, withLab(ctx, i.Inventory, func(lab *scenarios.RunningLab) error {
+		err = errors.Join(err, withLab(ctx, i.Inventory, func(lab *interactive.RunningLab) error {
 			lines, err := lab.Heal(ctx)
 			done = append(done, lines...)
 			return err

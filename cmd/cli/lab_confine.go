@@ -7,11 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // confineTo limits the session to the hosts of a container lab. The inventory may have
@@ -19,9 +22,9 @@ import (
 func (s *session) confineTo(dir string, newHosts []string) (container.Info, error) {
 	lab, err := container.Describe(dir)
 	if err != nil {
-		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", sop.ErrGround, s.site.Inventory, dir, err)
+		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", view.ErrGround, s.site.Inventory, dir, err)
 	}
-	if s.names, err = scenarios.LabAddresses(dir); err != nil {
+	if s.names, err = interactive.LabAddresses(dir); err != nil {
 		return lab, err
 	}
 	holds := func(h inventory.Host) error {
@@ -35,12 +38,12 @@ func (s *session) confineTo(dir string, newHosts []string) (container.Info, erro
 	}
 	for _, h := range s.group.Hosts {
 		if err := holds(h); err != nil {
-			return lab, fmt.Errorf("%w %s: line %d: %w; remove the host, or remove the file's first line if it no longer belongs to a lab", sop.ErrInventory, s.site.Inventory, h.Line, err)
+			return lab, fmt.Errorf("%w %s: line %d: %w; remove the host, or remove the file's first line if it no longer belongs to a lab", view.ErrInventory, s.site.Inventory, h.Line, err)
 		}
 	}
 	for _, name := range newHosts {
 		if name != "" && !slices.Contains(lab.Hosts, s.names.address(name)) {
-			return lab, exitf(sop.ExitRefused, "%s is not a host of lab %s, so it was not contacted\n%s", sop.Plain(name, true), lab.Name, s.spareHint(lab))
+			return lab, exitf(output.ExitRefused, "%s is not a host of lab %s, so it was not contacted\n%s", textfmt.Plain(name, true), lab.Name, s.spareHint(lab))
 		}
 	}
 	s.inLab, s.containers = true, &lab
@@ -71,7 +74,7 @@ func (s *session) spareHint(lab container.Info) string {
 
 // confined makes a way refuse every address but those of a lab's hosts. A member list can name any
 // address. A nil way is this process's own network.
-func confined(way sop.Way, lab container.Info) sop.Way {
+func confined(way observe.Way, lab container.Info) observe.Way {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		name, _, err := net.SplitHostPort(address)
 		if err != nil {

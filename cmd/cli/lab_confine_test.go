@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 func loopbackContainers() container.Info {
@@ -37,7 +37,7 @@ func TestContainerLabRefusesOtherHostsBeforeConnecting(t *testing.T) {
 
 			err = p.perform(t.Context(), p.call)
 			require.EqualError(t, err, "127.0.0.99 is not a host of lab test, so it was not contacted\nuse one of its spare hosts: 127.0.0.13, 127.0.0.14")
-			require.Equal(t, sop.ExitRefused, ExitStatus(err))
+			require.Equal(t, output.ExitRefused, ExitStatus(err))
 			require.NoFileExists(t, filepath.Join(dir, "ssh.started"))
 		})
 	}

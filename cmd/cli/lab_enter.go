@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // enterLab runs this command line inside the embedded lab that the inventory names, and
@@ -33,7 +34,7 @@ func (p Program) enterLab() {
 	status, err := p.runInLab(socket)
 	if err != nil {
 		fmt.Fprintln(p.Stderr, "Error:", labGone(path, socket, err))
-		status = sop.ExitInfrastructure
+		status = output.ExitInfrastructure
 	}
 	os.Exit(status)
 }
@@ -73,5 +74,5 @@ func (p Program) runInLab(socket string) (int, error) {
 }
 
 func labGone(path, socket string, err error) error {
-	return fmt.Errorf("%w: inventory %s belongs to the lab at %s, which does not answer (%w): create a new lab with lab:up", sop.ErrGround, path, socket, err)
+	return fmt.Errorf("%w: inventory %s belongs to the lab at %s, which does not answer (%w): create a new lab with lab:up", view.ErrGround, path, socket, err)
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe"
 )
 
 // labNames holds the address of each host name in a lab. This machine's resolver is not
@@ -34,7 +34,7 @@ func (n labNames) lookup(_ context.Context, name string) ([]string, error) {
 }
 
 // resolving makes a way resolve the names. A nil way is this process's own network.
-func (n labNames) resolving(way sop.Way) sop.Way {
+func (n labNames) resolving(way observe.Way) observe.Way {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		name, port, err := net.SplitHostPort(address)
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
-	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
@@ -37,7 +37,7 @@ func (p Program) startPostgres(ctx context.Context, inventory string, settings p
 	if err != nil {
 		return err
 	}
-	lab, err := scenarios.OpenRunningLab(ctx, scenarios.RunningLabSpec{Inventory: inventory, Group: os.Getenv(envCluster), Executable: executable})
+	lab, err := interactive.OpenRunningLab(ctx, interactive.RunningLabSpec{Inventory: inventory, Group: os.Getenv(envCluster), Executable: executable})
 	if err != nil {
 		return err
 	}

@@ -15,39 +15,40 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 func (p Program) labUp(ctx context.Context, c command.Call) error {
 	patroni, kind, err := wantedPostgres(c)
 	if err == nil {
-		kind, err = scenarios.ChooseLab(ctx, kind, "", p.Stderr)
+		kind, err = rig.ChooseLab(ctx, kind, "", p.Stderr)
 	}
 	if err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	name, containers := c.Text("name"), kind == "container"
 	if containers && c.Has("etcd") {
-		return exitf(sop.ExitUsage, "-etcd= is for labs of kind embedded or loopback: a container lab has the etcd of its image")
+		return exitf(output.ExitUsage, "-etcd= is for labs of kind embedded or loopback: a container lab has the etcd of its image")
 	}
 	want, err := p.wantedLab(ctx, c, patroni != nil)
 	if err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	if want.loopback = kind == "loopback"; want.loopback && want.disks {
-		return exitf(sop.ExitUsage, "-disks needs a lab with namespaces: lab:doctor says how to allow them")
+		return exitf(output.ExitUsage, "-disks needs a lab with namespaces: lab:doctor says how to allow them")
 	}
 	if name != "" {
 		labs, err := allLabs(ctx)
 		if err != nil {
-			return exit(sop.ExitInfrastructure, err)
+			return exit(output.ExitInfrastructure, err)
 		}
 		// lab:down finds a lab by its name alone. Each kind checks its own names.
 		if slices.ContainsFunc(labs, func(l labEntry) bool { return l.name == name && l.containers != containers }) {
-			return exitf(sop.ExitUsage, "a lab of another kind is already named %s: choose another name, or remove it with lab:down -name=%s", name, name)
+			return exitf(output.ExitUsage, "a lab of another kind is already named %s: choose another name, or remove it with lab:down -name=%s", name, name)
 		}
 	}
 	up := p.embeddedUp
@@ -68,13 +69,13 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	}
 	switch {
 	case errors.Is(err, embedded.ErrExists), errors.Is(err, container.ErrExists):
-		return exitf(sop.ExitUsage, "%w: choose another name, or remove it with lab:down -name=%s", err, name)
+		return exitf(output.ExitUsage, "%w: choose another name, or remove it with lab:down -name=%s", err, name)
 	case errors.Is(err, image.ErrVersion):
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	case err != nil && ctx.Err() != nil:
-		return exit(sop.ExitInterrupted, err)
+		return exit(output.ExitInterrupted, err)
 	case err != nil:
-		return exit(sop.ExitInfrastructure, err)
+		return exit(output.ExitInfrastructure, err)
 	}
 	fmt.Fprintf(p.Stderr, "lab %s is up: %s\n", lab.name, strings.Join(lab.hosts, ", "))
 	fmt.Fprintln(p.Stdout, lab.inventory)
@@ -103,13 +104,13 @@ func (p Program) installCluster(ctx context.Context, want labRequest, inventory 
 type labRequest struct {
 	name      string
 	inventory []byte
-	hosts     []string             // sorted
-	databases []string             // hosts with PostgreSQL, which may have etcd as well
-	etcds     []string             // versions that hosts can install; they have the first
-	disks     bool                 // data disks can fail
-	loopback  bool                 // it has no namespaces
-	layout    *scenarios.LabLayout // nil leaves the hosts without a cluster
-	twin      *scenarios.LabTwin   // the same
+	hosts     []string               // sorted
+	databases []string               // hosts with PostgreSQL, which may have etcd as well
+	etcds     []string               // versions that hosts can install; they have the first
+	disks     bool                   // data disks can fail
+	loopback  bool                   // it has no namespaces
+	layout    *interactive.LabLayout // nil leaves the hosts without a cluster
+	twin      *interactive.LabTwin   // the same
 }
 
 // wantedLab reads the flags of lab:up, and the inventory that they name.
@@ -119,7 +120,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres boo
 		if c.Has("inventory") || c.Has("layout") {
 			return want, errors.New("a capture has its own inventory and layout: remove -inventory= and -layout=, or -from=")
 		}
-		t, err := scenarios.NewLabTwin(c.Text("from"), c.Text("snapshot"), c.List("hosts")...)
+		t, err := interactive.NewLabTwin(c.Text("from"), c.Text("snapshot"), c.List("hosts")...)
 		if err == nil {
 			want.twin, want.inventory, want.hosts, want.etcds = t, t.Inventory, sortedSet(t.Hosts), append(t.Etcds, want.etcds...)
 		}
@@ -129,7 +130,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres boo
 		if c.Has("inventory") {
 			return want, errors.New("a layout has its own inventory: remove -inventory= or -layout=")
 		}
-		l, err := scenarios.NewLabLayout(c.Text("layout"), c.List("hosts")...)
+		l, err := interactive.NewLabLayout(c.Text("layout"), c.List("hosts")...)
 		if err != nil {
 			return want, err
 		}
@@ -143,7 +144,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres boo
 		}
 		return want, nil
 	}
-	content, spare := scenarios.BuiltIn()
+	content, spare := rig.BuiltIn()
 	inv, err := inventory.Parse("built-in", content)
 	if err != nil {
 		return want, err
@@ -171,15 +172,15 @@ func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres boo
 	var left []string
 	etcds := append(slices.Clone(want.etcds), machine.EmbeddedVersion())
 	if file == "" {
-		want.inventory, left = scenarios.ForLab(content, g, etcds...)
-	} else if want.inventory, left, err = scenarios.TwinInventoryForScripts(ctx, inv, name, c.List("hosts"), etcds...); err != nil {
+		want.inventory, left = rig.ForLab(content, g, etcds...)
+	} else if want.inventory, left, err = rig.TwinInventoryForScripts(ctx, inv, name, c.List("hosts"), etcds...); err != nil {
 		return want, err
 	}
 	for _, l := range left {
 		fmt.Fprintln(p.Stderr, "left out: "+l)
 	}
 	if withPostgres {
-		if want.inventory, err = scenarios.WithPostgres(want.inventory, name, slices.Concat(spare, c.List("hosts"))); err != nil {
+		if want.inventory, err = rig.WithPostgres(want.inventory, name, slices.Concat(spare, c.List("hosts"))); err != nil {
 			return want, err
 		}
 	}
@@ -222,7 +223,7 @@ func (p Program) embeddedUp(ctx context.Context, want labRequest) (labEntry, err
 			return labEntry{}, err
 		}
 		spec.Version = want.etcds[0]
-		if spec.Versions, err = scenarios.Etcds(ctx, cache, p.Stderr, want.etcds...); err != nil {
+		if spec.Versions, err = rig.Etcds(ctx, cache, p.Stderr, want.etcds...); err != nil {
 			return labEntry{}, err
 		}
 	}

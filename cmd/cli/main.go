@@ -15,9 +15,9 @@ import (
 	"github.com/etcdrill/etcdrill/cmd/internal/manual"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // Main is the whole etcdrill program. It runs the command line of this process and exits.
@@ -46,7 +46,7 @@ func start() command.Request {
 	request, err := command.Read(append(mageOptions(), os.Args[1:]...), targets)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(sop.ExitUsage)
+		os.Exit(output.ExitUsage)
 	}
 	os.Args = append(os.Args[:1:1], request.Words...)
 	for name, value := range container.Environment() {
@@ -63,7 +63,7 @@ func start() command.Request {
 func runHelper() {
 	embedded.Main(os.Args)
 	runEtcdTool()
-	if status, ran := scenarios.RunTool(context.Background(), os.Args, os.Environ()); ran {
+	if status, ran := rig.RunTool(context.Background(), os.Args, os.Environ()); ran {
 		os.Exit(status)
 	}
 }
@@ -93,7 +93,7 @@ func (p Program) runAll(request command.Request) (status int) {
 		default:
 			fmt.Fprintf(p.Stderr, "Error: internal error: %v\n%s", r, debug.Stack())
 		}
-		status = sop.ExitFailed
+		status = output.ExitFailed
 	}()
 	ctx := context.Background()
 	if request.Timeout != 0 {
@@ -109,11 +109,11 @@ func (p Program) runAll(request command.Request) (status int) {
 		fmt.Fprintln(p.Stderr, "Error:", err)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			fmt.Fprintf(p.Stderr, "stopped by the timeout -t=%s\n", request.Timeout)
-			return sop.ExitFailed // as under Mage
+			return output.ExitFailed // as under Mage
 		}
 		return ExitStatus(err)
 	}
-	return sop.ExitOK
+	return output.ExitOK
 }
 
 // runInterruptibly is Run, but the first Ctrl-C also cancels an unattended target, as under Mage.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // Advice appends flags to the user's command, so that command must be in canonical form.
@@ -25,11 +25,11 @@ func TestExitStatusOfAPanicAndOfATimeout(t *testing.T) {
 	handlers["panics"] = func(Program, context.Context, command.Call) error { panic("a bug") }
 	handlers["waits"] = func(_ Program, ctx context.Context, _ command.Call) error {
 		<-ctx.Done()
-		return exit(sop.ExitInterrupted, ctx.Err())
+		return exit(output.ExitInterrupted, ctx.Err())
 	}
 	p := Program{Stderr: io.Discard}
 	for _, target := range []string{"panics", "waits"} {
-		require.Equal(t, sop.ExitFailed, p.runAll(command.Request{Calls: []command.Call{{Target: target}}, Timeout: time.Millisecond}), target)
+		require.Equal(t, output.ExitFailed, p.runAll(command.Request{Calls: []command.Call{{Target: target}}, Timeout: time.Millisecond}), target)
 	}
 }
 

@@ -8,30 +8,37 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // perform runs a procedure, shows its plan, or rehearses it.
 func (p Program) perform(ctx context.Context, c command.Call) error {
 	if check := infoOf(c).Check; check != nil {
 		if err := check(c); err != nil {
-			return exitf(sop.ExitUsage, "%s: %w", c.Target, err)
+			return exitf(output.ExitUsage, "%s: %w", c.Target, err)
 		}
 	}
 	if c.Bool("sudo") && (c.Bool("rehearse") || !c.Bool("plan")) {
-		return exitf(sop.ExitUsage, "%s: -sudo is only for a dry run; a real run and a rehearsal use sudo without it", c.Target)
+		return exitf(output.ExitUsage, "%s: -sudo is only for a dry run; a real run and a rehearsal use sudo without it", c.Target)
 	}
-	var faults []scenarios.Strike
+	var faults []scenario.Strike
 	if c.Has("fault") {
 		var err error
-		if faults, err = scenarios.ParseFaults(c.Text("fault"), c.Target); err != nil {
-			return exitf(sop.ExitUsage, "%w; fault:list explains the syntax", err)
+		if faults, err = scenario.ParseFaults(c.Text("fault"), c.Target); err != nil {
+			return exitf(output.ExitUsage, "%w; fault:list explains the syntax", err)
 		}
 	}
 	needs := accessOf(c)
-	preflight := c.Bool("plan") && os.Getenv(scenarios.PreflightHook) != ""
+	preflight := c.Bool("plan") && os.Getenv(rehearse.PreflightHook) != ""
 	if c.Bool("rehearse") || c.Bool("sudo") || preflight { // they read what the real run would
 		needs.root = needs.root || !needs.readOnly
 	}
@@ -63,15 +70,15 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 }
 
 // run carries out a procedure.
-func (s *session) run(ctx context.Context, p sop.Procedure) error {
-	if _, err := s.observe(ctx, sop.Scope{}); err != nil {
+func (s *session) run(ctx context.Context, p plan.Procedure) error {
+	if _, err := s.observe(ctx, view.Scope{}); err != nil {
 		return failed(err)
 	}
 	var notAfter time.Time
 	if s.call.Has("notAfter") {
 		var err error
-		if notAfter, err = sop.ParseMoment(s.call.Text("notAfter"), s.began); err != nil {
-			return exit(sop.ExitUsage, err)
+		if notAfter, err = plan.ParseMoment(s.call.Text("notAfter"), s.began); err != nil {
+			return exit(output.ExitUsage, err)
 		}
 	}
 	run := sop.RunName(s.began, p)
@@ -83,17 +90,17 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	s.site.Self.Run = run
 	progress, endProgress := s.display()
 	var warned printedWarnings
-	r := sop.Runner{
-		Site: s.site, Journal: sop.Tee(file, progress, &warned, s.hooks.gate), Run: run,
+	r := engine.Runner{
+		Site: s.site, Journal: journal.Tee(file, progress, &warned, s.hooks.gate), Run: run,
 		Waive: waived(s.call), Expect: s.call.Text("expect"), Reason: s.call.Text("reason"), NotAfter: notAfter,
-		Agree: func(c sop.Consent) error { return s.confirm(ctx, c, warned) },
+		Agree: func(c plan.Consent) error { return s.confirm(ctx, c, warned) },
 		Poll:  50 * time.Millisecond, Point: s.hooks.point,
 	}
 	if isTerminal(s.Stdin) && r.Expect == "" { // a plan that was reviewed is no surprise
 		r.Ask = func(changes []string) error { return s.askBeforeChange(ctx, changes) }
 	}
 	if _, isRunbook := runbookOf(p); isRunbook && s.hooks.isRehearsal {
-		r.Agree = func(sop.Consent) error { return nil } // the twin's plan cannot show the codes of later procedures
+		r.Agree = func(plan.Consent) error { return nil } // the twin's plan cannot show the codes of later procedures
 	}
 	res, err := doAndEndProgress(ctx, &r, p, endProgress)
 	s.forgetResume(p)
@@ -107,7 +114,7 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	if err != nil && res.Changed {
 		// A change that was in flight may have taken effect by now.
 		last, stop := context.WithTimeout(context.WithoutCancel(ctx), s.timeForLastObservation(ctx, err))
-		if v, err := s.site.Observe(last, sop.ScopeOf(p, sop.Scope{AllHosts: true, Subjects: sop.SubjectsOf(p)})); err == nil {
+		if v, err := s.site.Observe(last, plan.ScopeOf(p, view.Scope{AllHosts: true, Subjects: procedure.SubjectsOf(p)})); err == nil {
 			res.View = v
 		}
 		stop()
@@ -117,22 +124,22 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 
 // timeForLastObservation limits the observation after a run has failed. If it takes longer, the run's own is used.
 func (s *session) timeForLastObservation(ctx context.Context, failure error) time.Duration {
-	refusal, isRefused := errors.AsType[*sop.Refusal](failure)
+	refusal, isRefused := errors.AsType[*plan.Refusal](failure)
 	switch {
 	case ctx.Err() != nil: // Mage leaves little time after Ctrl-C
 		return 800 * time.Millisecond
 	case isRefused && refusal.Safeguard == "postgres-leader": // a database is down until the user has read the choices
-		return s.site.Deadlines[sop.Looking]
+		return s.site.Deadlines[plan.Looking]
 	}
-	return 3 * s.site.Deadlines[sop.Inspecting] // members that are down must have time to be missed
+	return 3 * s.site.Deadlines[plan.Inspecting] // members that are down must have time to be missed
 }
 
 // doAndEndProgress ends the live list after a panic too, so that it does not overwrite the report. The journal
 // and the output of -json then get the last record that the engine could not write.
-func doAndEndProgress(ctx context.Context, r *sop.Runner, p sop.Procedure, end func(error)) (_ sop.Result, err error) {
-	last := sop.Record{Run: r.Run, Group: r.Site.Group}
-	journal := r.Journal
-	r.Journal = sop.Tee(journal, sop.JournalFunc(func(rec sop.Record) error {
+func doAndEndProgress(ctx context.Context, r *engine.Runner, p plan.Procedure, end func(error)) (_ engine.Result, err error) {
+	last := journal.Record{Run: r.Run, Group: r.Site.Group}
+	log := r.Journal
+	r.Journal = journal.Tee(log, journal.JournalFunc(func(rec journal.Record) error {
 		last = rec
 		return nil
 	}))
@@ -143,9 +150,9 @@ func doAndEndProgress(ctx context.Context, r *sop.Runner, p sop.Procedure, end f
 			return
 		}
 		reason, _, _ := strings.Cut(fmt.Sprint(value), "\n")
-		_ = journal.Append(sop.Record{ // the panic is reported anyway
+		_ = log.Append(journal.Record{ // the panic is reported anyway
 			Time: time.Now(), Run: last.Run, Group: last.Group, Procedure: p.String(), Seq: last.Seq + 1,
-			State: sop.Failed, Detail: reason,
+			State: journal.Failed, Detail: reason,
 		})
 		end(errors.New("panic"))
 		panic(value)
@@ -154,23 +161,23 @@ func doAndEndProgress(ctx context.Context, r *sop.Runner, p sop.Procedure, end f
 }
 
 // ending returns the last lines of a run or a dry run.
-func (s *session) ending(p sop.Procedure, res sop.Result, err error) sop.Ending {
+func (s *session) ending(p plan.Procedure, res engine.Result, err error) output.Ending {
 	again := s.command
 	if s.call.Bool("plan") {
 		again = s.dryRunCommand(s.call.Bool("sudo")) // the advice must not turn a dry run into a real one
 	}
-	refusal, isRefused := errors.AsType[*sop.Refusal](err)
+	refusal, isRefused := errors.AsType[*plan.Refusal](err)
 	isOnlyPostponed := isRefused && refusal.Safeguard == "not-after" && !res.Changed
 	if isOnlyPostponed && s.call.Has("expect") {
 		again += " -expect=" + s.call.Text("expect") // the review still holds
 	}
-	return sop.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}
+	return output.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}
 }
 
 // finish reports how a run ended and picks the exit status.
-func (s *session) finish(p sop.Procedure, res sop.Result, err error) error {
+func (s *session) finish(p plan.Procedure, res engine.Result, err error) error {
 	text := s.ending(p, res, err).Text()
-	if status := sop.ExitStatus(err, res.Changed); status != sop.ExitOK {
+	if status := output.ExitStatus(err, res.Changed); status != output.ExitOK {
 		return exitText(status, text)
 	}
 	fmt.Fprint(s.Stderr, text)

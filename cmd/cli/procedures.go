@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target/builder"
 )
 
 // infoOf returns the help, the flag check and the access of a call's target. It is empty for an unknown target.
@@ -38,12 +39,12 @@ func accessOf(c command.Call) access {
 }
 
 // build returns the procedure of the session's call. A lab does not pause between members unless -soak says so.
-func (s *session) build(ctx context.Context) (sop.Procedure, error) {
-	soak := sop.Soak
+func (s *session) build(ctx context.Context) (plan.Procedure, error) {
+	soak := plan.Soak
 	if s.inLab {
 		soak = 0
 	}
-	return s.site.ProcedureOf(ctx, s.call, s.began, soak, s.Stderr)
+	return builder.ForRun(ctx, s.site.Observer(), s.call, s.began, soak, s.Stderr)
 }
 
 // waived are the safeguards that a call skips.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
 	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // The environment variables that are read, apart from the test hooks.
@@ -69,7 +69,7 @@ func (p Program) Run(ctx context.Context, c command.Call) error {
 	}
 	ctx, err := withOwnEtcds(ctx, c)
 	if err != nil {
-		return exitf(sop.ExitUsage, "%s: %w", envEtcd, err)
+		return exitf(output.ExitUsage, "%s: %w", envEtcd, err)
 	}
 	if run, ok := handlers[c.Target]; ok {
 		return run(p, ctx, c)
@@ -77,7 +77,7 @@ func (p Program) Run(ctx context.Context, c command.Call) error {
 	if isProcedure {
 		return p.perform(ctx, c)
 	}
-	return exitf(sop.ExitUsage, "unknown target %q", c.Target)
+	return exitf(output.ExitUsage, "unknown target %q", c.Target)
 }
 
 // unattended targets have nothing to stop in order, and go on when their parent process

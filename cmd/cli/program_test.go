@@ -19,9 +19,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
 // localInventory names a cluster on this machine's loopback addresses, on ports where
@@ -90,7 +92,7 @@ func TestFlagsThatAreReadAreThoseDeclared(t *testing.T) {
 	declared["resume"] = true // by a runbook, and this program has none
 	files, err := filepath.Glob("*.go")
 	require.NoError(t, err)
-	declarations, err := filepath.Glob("../../sop/internal/target/*.go")
+	declarations, err := filepath.Glob("../../sop/target/*.go")
 	require.NoError(t, err)
 	for _, name := range append(files, declarations...) {
 		if strings.HasSuffix(name, "_test.go") {
@@ -120,24 +122,24 @@ func TestFlagsThatAreReadAreThoseDeclared(t *testing.T) {
 }
 
 func TestFlagsReachTheProcedure(t *testing.T) {
-	for line, want := range map[string]func(s *session) sop.Procedure{
-		"addMember h": func(*session) sop.Procedure { return sop.AddMember{Host: "h"} },
-		"destroyCluster -clean=false": func(s *session) sop.Procedure {
-			return sop.DestroyCluster{Clean: new(false), Stamp: sop.Stamp(s.began)}
+	for line, want := range map[string]func(s *session) plan.Procedure{
+		"addMember h": func(*session) plan.Procedure { return procedure.AddMember{Host: "h"} },
+		"destroyCluster -clean=false": func(s *session) plan.Procedure {
+			return procedure.DestroyCluster{Clean: new(false), Stamp: plan.Stamp(s.began)}
 		},
-		"replaceMember a b": func(s *session) sop.Procedure {
-			return sop.ReplaceMember{Old: "a", New: "b", Stamp: sop.Stamp(s.began)}
+		"replaceMember a b": func(s *session) plan.Procedure {
+			return procedure.ReplaceMember{Old: "a", New: "b", Stamp: plan.Stamp(s.began)}
 		},
-		"migrate a,b -stale=refuse": func(s *session) sop.Procedure {
-			return sop.Migrate{Hosts: []string{"a", "b"}, Stamp: sop.Stamp(s.began)}
+		"migrate a,b -stale=refuse": func(s *session) plan.Procedure {
+			return procedure.Migrate{Hosts: []string{"a", "b"}, Stamp: plan.Stamp(s.began)}
 		},
-		"restart":          func(s *session) sop.Procedure { return sop.Restart{Soak: sop.Soak, Since: s.began} },
-		"restart -soak=0s": func(s *session) sop.Procedure { return sop.Restart{Since: s.began} },
-		"upgrade v3.6.16 -downgrade -soak=1s": func(*session) sop.Procedure {
-			return sop.Upgrade{Version: "3.6.16", Down: true, Soak: time.Second}
+		"restart":          func(s *session) plan.Procedure { return procedure.Restart{Soak: plan.Soak, Since: s.began} },
+		"restart -soak=0s": func(s *session) plan.Procedure { return procedure.Restart{Since: s.began} },
+		"upgrade v3.6.16 -downgrade -soak=1s": func(*session) plan.Procedure {
+			return procedure.Upgrade{Version: "3.6.16", Down: true, Soak: time.Second}
 		},
-		"defrag -least=2MiB":  func(*session) sop.Procedure { return sop.Defragment{Least: 2 << 20, Soak: sop.Soak} },
-		"compact -revision=7": func(*session) sop.Procedure { return sop.Compact{Revision: 7} },
+		"defrag -least=2MiB":  func(*session) plan.Procedure { return procedure.Defragment{Least: 2 << 20, Soak: plan.Soak} },
+		"compact -revision=7": func(*session) plan.Procedure { return procedure.Compact{Revision: 7} },
 	} {
 		t.Run(line, func(t *testing.T) {
 			s := programFor(t, line).session(t)
@@ -170,7 +172,7 @@ func TestWrongUsage(t *testing.T) {
 			p := programFor(t, line)
 			err := p.Run(t.Context(), p.call)
 			require.ErrorContains(t, err, want)
-			require.Equal(t, sop.ExitUsage, ExitStatus(err))
+			require.Equal(t, output.ExitUsage, ExitStatus(err))
 			require.Empty(t, p.stdout.String())
 		})
 	}
@@ -182,7 +184,7 @@ func TestEmptyInventoryVariableIsNotProduction(t *testing.T) {
 	t.Setenv(envInventory, "")
 	err := p.Run(t.Context(), p.call)
 	require.ErrorContains(t, err, "INVENTORY is empty")
-	require.Equal(t, sop.ExitUsage, ExitStatus(err))
+	require.Equal(t, output.ExitUsage, ExitStatus(err))
 }
 
 func TestHooksWorkOnlyInLabs(t *testing.T) {
@@ -197,7 +199,7 @@ func TestHooksWorkOnlyInLabs(t *testing.T) {
 	}
 	s := p.session(t)
 	require.Zero(t, s.hooks)
-	require.Equal(t, sop.StandardDeadlines(), s.site.Deadlines)
+	require.Equal(t, plan.StandardDeadlines(), s.site.Deadlines)
 	require.NoFileExists(t, points)
 	for name := range all {
 		require.Contains(t, p.stderr.String(), name+" is ignored")
@@ -210,7 +212,7 @@ func TestHooksWorkOnlyInLabs(t *testing.T) {
 	require.NoError(t, err)
 	require.NotNil(t, h.point)
 	require.FileExists(t, points)
-	require.Equal(t, time.Millisecond, s.site.Deadlines[sop.Electing])
+	require.Equal(t, time.Millisecond, s.site.Deadlines[plan.Electing])
 }
 
 func TestExitStatusOfVerdicts(t *testing.T) {
@@ -219,18 +221,18 @@ func TestExitStatusOfVerdicts(t *testing.T) {
 	cancel()
 	for _, c := range []struct {
 		ctx     context.Context
-		verdict scenarios.Verdict
+		verdict result.Verdict
 		err     error
 		want    int
 	}{
-		{t.Context(), scenarios.Pass, nil, 0},
-		{t.Context(), scenarios.Violation, nil, 1},
-		{t.Context(), scenarios.Unknown, broken, 4},
-		{t.Context(), scenarios.Infra, nil, 5},
-		{t.Context(), scenarios.Pass, broken, 5},
+		{t.Context(), result.Pass, nil, 0},
+		{t.Context(), result.Violation, nil, 1},
+		{t.Context(), result.Unknown, broken, 4},
+		{t.Context(), result.Infra, nil, 5},
+		{t.Context(), result.Pass, broken, 5},
 		{t.Context(), "", nil, 4},
-		{interrupted, scenarios.Pass, nil, 130},
-		{interrupted, scenarios.Violation, nil, 1},
+		{interrupted, result.Pass, nil, 130},
+		{interrupted, result.Violation, nil, 1},
 	} {
 		require.Equal(t, c.want, ExitStatus(judged(c.ctx, c.verdict, c.err)), fmt.Sprint(c.verdict, c.err, c.ctx.Err()))
 	}

@@ -7,21 +7,23 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 // display chooses how a run shows its progress: as JSON, as a live list on a terminal, or
 // as plain lines. The caller passes the error of the run to end.
-func (s *session) display() (j sop.Journal, end func(error)) {
+func (s *session) display() (j journal.Journal, end func(error)) {
 	console, live := s.Stderr.(*screen.Console)
 	switch {
 	case s.call.Bool("json"):
-		return sop.JSONLines(s.Stdout), func(error) {}
+		return output.JSONLines(s.Stdout), func(error) {}
 	case live && !s.call.Bool("verbose"):
 		list := screen.Start(console, time.Now)
 		return list, list.Close
 	}
-	lines := sop.NewTerminal(s.Stderr, live || isTerminal(s.Stderr), time.Local)
+	lines := output.NewTerminal(s.Stderr, live || isTerminal(s.Stderr), time.Local)
 	lines.Verbose = s.call.Bool("verbose")
 	return lines, func(error) {}
 }
@@ -29,8 +31,8 @@ func (s *session) display() (j sop.Journal, end func(error)) {
 // printedWarnings is a Journal that keeps the warnings that the progress of a run has shown.
 type printedWarnings []string
 
-func (w *printedWarnings) Append(r sop.Record) error {
-	if r.State == sop.Warned && !r.FollowUp {
+func (w *printedWarnings) Append(r journal.Record) error {
+	if r.State == journal.Warned && !r.FollowUp {
 		*w = append(*w, r.Detail)
 	}
 	return nil
@@ -51,11 +53,11 @@ func (w printedWarnings) shorten(lines []string) []string {
 }
 
 // confirm asks for consent, on the terminal if there is one.
-func (s *session) confirm(ctx context.Context, c sop.Consent, warned printedWarnings) error {
+func (s *session) confirm(ctx context.Context, c plan.Consent, warned printedWarnings) error {
 	if !s.call.Bool("json") {
 		c.Shown = warned.shorten(c.Shown)
 	}
-	agreement := sop.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
+	agreement := plan.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
 	if isTerminal(s.Stdin) {
 		agreement.In = s.Stdin
 	}

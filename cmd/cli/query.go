@@ -5,14 +5,20 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // query observes the cluster once, changes nothing, and passes the result to show.
-func (p Program) query(ctx context.Context, c command.Call, scope sop.Scope, show func(*session, sop.View) error) error {
+func (p Program) query(ctx context.Context, c command.Call, scope view.Scope, show func(*session, view.View) error) error {
 	s, err := p.open(ctx, c, readHosts())
 	if err != nil {
 		return failed(err)
@@ -25,11 +31,11 @@ func (p Program) query(ctx context.Context, c command.Call, scope sop.Scope, sho
 	return failed(show(s, v))
 }
 
-func everything() sop.Scope { return sop.Scope{AllHosts: true, Hash: true, Disks: true} }
+func everything() view.Scope { return view.Scope{AllHosts: true, Hash: true, Disks: true} }
 
 func (p Program) alarmList(ctx context.Context, c command.Call) error {
-	return p.query(ctx, c, everything(), func(s *session, v sop.View) error {
-		alarms := sop.AlarmsOf(s.site.Investigate(ctx, v))
+	return p.query(ctx, c, everything(), func(s *session, v view.View) error {
+		alarms := procedure.AlarmsOf(diagnose.Investigate(ctx, s.site.Observer(), v))
 		if c.Bool("json") {
 			return s.printJSON(alarms)
 		}
@@ -42,28 +48,28 @@ func (p Program) clientEnv(ctx context.Context, c command.Call) error {
 	install := c.Bool("install") || c.Bool("plan") || c.Bool("rehearse")
 	switch {
 	case install && c.Bool("check"):
-		return exitf(sop.ExitUsage, "clientEnv: -check cannot be combined with -install, -plan or -rehearse")
+		return exitf(output.ExitUsage, "clientEnv: -check cannot be combined with -install, -plan or -rehearse")
 	case install:
 		return p.perform(ctx, c)
 	case c.Bool("check"):
-		return p.query(ctx, c, sop.Scope{}, func(s *session, v sop.View) error { return s.checkClient(ctx, v) })
+		return p.query(ctx, c, view.Scope{}, func(s *session, v view.View) error { return s.checkClient(ctx, v) })
 	}
-	return p.query(ctx, c, sop.Scope{}, (*session).printClientEnv)
+	return p.query(ctx, c, view.Scope{}, (*session).printClientEnv)
 }
 
 // checkClient does what a client does, through every voter.
-func (s *session) checkClient(ctx context.Context, v sop.View) error {
-	s.site.Self.Run = sop.RunStamp(s.began) + "-clientEnv"
-	lines, err := s.site.CheckClient(ctx, v)
+func (s *session) checkClient(ctx context.Context, v view.View) error {
+	s.site.Self.Run = journal.RunStamp(s.began) + "-clientEnv"
+	lines, err := describe.CheckClient(ctx, s.site.Observer(), v)
 	for _, line := range lines {
 		fmt.Fprintln(s.Stdout, line)
 	}
 	return err
 }
 
-func (s *session) printClientEnv(v sop.View) error {
-	files, notes := s.site.ReadableClient(v, !s.inLab) // this machine's certificates are for production
-	env, warning := sop.ClientEnv(v, files)
+func (s *session) printClientEnv(v view.View) error {
+	files, notes := describe.ReadableClient(s.site.Observer(), v, !s.inLab) // this machine's certificates are for production
+	env, warning := describe.ClientEnv(v, files)
 	if warning != "" {
 		notes = append(notes, warning)
 	}
@@ -94,14 +100,14 @@ func (p Program) sudoers(ctx context.Context, c command.Call) error {
 		return failed(err)
 	}
 	defer s.close()
-	rules := sop.SudoRules(s.inv, s.group, cmp.Or(c.Text("user"), sop.Self().User), ssh.SudoCommand)
+	rules := describe.SudoRules(s.inv, s.group, cmp.Or(c.Text("user"), engine.Self().User), ssh.SudoCommand)
 	if len(rules) == 0 {
 		fmt.Fprintln(p.Stderr, "no host needs sudo: the inventory logs in as root, or sets ansible_become: false")
 		return nil
 	}
 	text, err := config.Sudoers(rules)
 	if err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	_, err = p.Stdout.Write(text)
 	return failed(err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 // askBeforeChange asks the user at the terminal whether some values of the inventory are to be rolled out.
@@ -35,7 +35,7 @@ func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
 			return nil
 		}
 	}
-	return &sop.Refusal{
+	return &plan.Refusal{
 		Safeguard: "consent",
 		Found:     "you did not agree to the change",
 		Needed:    "the answer yes",

@@ -9,10 +9,20 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // drill runs a cluster's whole life in a lab.
@@ -22,26 +32,26 @@ func (p Program) drill(ctx context.Context, c command.Call) error {
 		return infrastructure(err)
 	}
 	p.sayBuiltIn(c)
-	sum, err := scenarios.Drill(ctx, spec)
-	if errors.Is(err, scenarios.ErrLab) {
-		return exit(sop.ExitUsage, err)
+	sum, err := rehearse.Drill(ctx, spec)
+	if errors.Is(err, rig.ErrLab) {
+		return exit(output.ExitUsage, err)
 	}
 	return judged(ctx, sum.Verdict, err)
 }
 
 // rehearse runs this call on a twin of the cluster, in a lab of its own. Production is
 // only read. Without a procedure, it rehearses the remedy of status.
-func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenarios.Strike) (err error) {
+func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scenario.Strike) (err error) {
 	var snapshot string
 	if s.call.Has("snapshot") {
 		if snapshot, err = filepath.Abs(s.call.Text("snapshot")); err != nil {
 			return failed(err)
 		}
-		if _, err := sop.ReadSnapshot(snapshot); err != nil {
-			return failed(sop.Restore{Problem: err.Error()}.Unsound())
+		if _, err := snapshotfile.ReadSnapshot(snapshot); err != nil {
+			return failed(procedure.Restore{Problem: err.Error()}.Unsound())
 		}
 	}
-	v, err := s.observe(ctx, sop.Scope{})
+	v, err := s.observe(ctx, view.Scope{})
 	if err != nil {
 		return failed(err)
 	}
@@ -52,7 +62,7 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	if err != nil {
 		return infrastructure(err)
 	}
-	spec := scenarios.RehearseSpec{
+	spec := rehearse.RehearseSpec{
 		Source: s.inv, Group: s.site.Group, Args: command.Line(s.Args[1:], command.Targets()), Faults: faults,
 		Executable: lab.Executable, Root: lab.Root, Out: lab.Out, Seed: lab.Seed, Report: lab.Report,
 		Lab: lab.Lab, Machines: lab.Machines, Snapshot: snapshot, Revision: v.Revision(),
@@ -74,9 +84,9 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 			return err
 		}
 	}
-	sum, err := scenarios.Rehearse(ctx, spec)
-	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
-		return exit(sop.ExitUsage, err)
+	sum, err := rehearse.Rehearse(ctx, spec)
+	if errors.Is(err, scenario.ErrScenario) || errors.Is(err, rig.ErrLab) {
+		return exit(output.ExitUsage, err)
 	}
 	if s.call.Bool("json") {
 		err = errors.Join(err, s.printJSON(sum))
@@ -89,19 +99,19 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 
 // needsTwin reports whether a rehearsal gets as far as building its twin. Production is nil for a
 // twin from the inventory alone.
-func needsTwin(production *scenarios.Production) bool {
+func needsTwin(production *rehearse.Production) bool {
 	return production == nil || (production.Capture != nil && production.Preflight.Problem == "")
 }
 
 // argsForTwin replaces the arguments that mean something else in a twin.
-func argsForTwin(args []string, p sop.Procedure) (err error) {
+func argsForTwin(args []string, p plan.Procedure) (err error) {
 	switch args[0] {
 	case "restore": // the run in the twin has another working directory
 		args[1], err = filepath.Abs(args[1])
 	case "removeMember": // members of the twin have other IDs
-		hosts := sop.SubjectsOf(p)
+		hosts := procedure.SubjectsOf(p)
 		if len(hosts) == 0 {
-			return exitf(sop.ExitUsage, "member %s is on no host of the inventory, so its removal cannot be rehearsed; use -plan for a dry run", args[1])
+			return exitf(output.ExitUsage, "member %s is on no host of the inventory, so its removal cannot be rehearsed; use -plan for a dry run", args[1])
 		}
 		args[1] = hosts[0]
 	}
@@ -110,46 +120,46 @@ func argsForTwin(args []string, p sop.Procedure) (err error) {
 
 // readProduction captures the cluster, and finds out how the procedure would begin there. The result
 // is empty if no host and no member can be reached.
-func (s *session) readProduction(ctx context.Context, p sop.Procedure) (*scenarios.Production, error) {
+func (s *session) readProduction(ctx context.Context, p plan.Procedure) (*rehearse.Production, error) {
 	fmt.Fprintln(s.Stderr, "reading production; nothing is changed there")
-	var pre scenarios.Preflight
+	var pre rehearse.Preflight
 	if p != nil { // first, because a capture inspects hosts that the real run would not know
 		pre = s.preflight(ctx, p)
 	}
-	c, err := s.site.Capture(ctx, sop.SubjectsOf(p)...)
-	if errors.Is(err, sop.ErrNothingToCapture) {
-		return &scenarios.Production{}, nil
+	c, err := describe.Capture(ctx, s.site.Observer(), procedure.SubjectsOf(p)...)
+	if errors.Is(err, describe.ErrNothingToCapture) {
+		return &rehearse.Production{}, nil
 	}
 	if p != nil {
 		// A cluster that the procedure refuses may also be one that cannot be captured.
 		if pre.Problem != "" {
 			err = ctx.Err()
 		}
-		return &scenarios.Production{Capture: c, Preflight: pre}, err
+		return &rehearse.Production{Capture: c, Preflight: pre}, err
 	}
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.site.Examine(ctx)
-	return &scenarios.Production{Capture: c, Status: sop.ReportFor(v, s.caller())}, err
+	v, err := diagnose.Examine(ctx, s.site.Observer())
+	return &rehearse.Production{Capture: c, Status: report.ReportFor(v, s.caller())}, err
 }
 
 // preflight makes the checks of a real run up to its first change.
-func (s *session) preflight(ctx context.Context, p sop.Procedure) (pre scenarios.Preflight) {
-	r := sop.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
+func (s *session) preflight(ctx context.Context, p plan.Procedure) (pre rehearse.Preflight) {
+	r := engine.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
 	res, err := r.Preflight(ctx, p)
 	if err == nil {
 		pre.Plan = res.Plan.Record(p.String(), res.View, r.Waive...)
 		return pre
 	}
-	if refusal, ok := errors.AsType[*sop.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*plan.Refusal](err); ok {
 		pre.Safeguard = refusal.Safeguard
 	}
-	pre.Problem, pre.Status = strings.TrimSpace(s.ending(p, res, err).Text()), sop.ExitStatus(err, false)
+	pre.Problem, pre.Status = strings.TrimSpace(s.ending(p, res, err).Text()), output.ExitStatus(err, false)
 	return pre
 }
 
 func (p Program) faultList(context.Context, command.Call) error {
-	_, err := fmt.Fprint(p.Stdout, scenarios.FaultList())
+	_, err := fmt.Fprint(p.Stdout, scenario.FaultList())
 	return err
 }

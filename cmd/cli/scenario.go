@@ -13,9 +13,18 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/bench"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/scenario/file"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // envLab is the kind of lab for calls that name none.
@@ -25,7 +34,7 @@ const envLab = "ETCDRILL_LAB"
 func labKind(c command.Call) string { return cmp.Or(c.Text("lab"), c.Text("kind"), os.Getenv(envLab)) }
 
 // drillSpec is what every run in a lab needs: the program, the directories and a seed.
-func (p Program) drillSpec(c command.Call) (spec scenarios.DrillSpec, err error) {
+func (p Program) drillSpec(c command.Call) (spec rehearse.DrillSpec, err error) {
 	spec.Report, spec.Seed = p.Stderr, rand.Int64() // 63 bits, so that -seed takes it
 	if c.Has("seed") {
 		spec.Seed = int64(c.Int("seed"))
@@ -44,10 +53,10 @@ func (p Program) drillSpec(c command.Call) (spec scenarios.DrillSpec, err error)
 }
 
 // suiteSpec reads the flags of a run of scenarios. Its errors have their exit status.
-func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec, error) {
+func (p Program) suiteSpec(c command.Call, pattern string) (runner.SuiteSpec, error) {
 	d, err := p.drillSpec(c)
-	spec := scenarios.SuiteSpec{
-		PlaySpec: scenarios.PlaySpec{Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed},
+	spec := runner.SuiteSpec{
+		PlaySpec: execute.PlaySpec{Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed},
 		Machines: d.Machines,
 		Pattern:  pattern, Lab: d.Lab, Same: c.Has("seed"), Count: c.Int("count"),
 		Walk: c.Duration("walk"), Shrink: c.Bool("shrink"), Mutant: c.Text("mutant"), ShowCoverage: c.Bool("coverage"),
@@ -61,29 +70,29 @@ func (p Program) suiteSpec(c command.Call, pattern string) (scenarios.SuiteSpec,
 	}
 	if c.Has("junit") {
 		if spec.JUnit, err = filepath.Abs(c.Text("junit")); err != nil {
-			return spec, exit(sop.ExitUsage, err)
+			return spec, exit(output.ExitUsage, err)
 		}
 		if err := os.MkdirAll(filepath.Dir(spec.JUnit), 0o755); err != nil { // not only after the last scenario
-			return spec, exitf(sop.ExitUsage, "-junit: %w", err)
+			return spec, exitf(output.ExitUsage, "-junit: %w", err)
 		}
 	}
 	if c.Has("shard") {
-		if spec.Shard, err = scenarios.ParseShard(c.Text("shard")); err != nil {
-			return spec, exitf(sop.ExitUsage, "%s: %w", c.Target, err)
+		if spec.Shard, err = runner.ParseShard(c.Text("shard")); err != nil {
+			return spec, exitf(output.ExitUsage, "%s: %w", c.Target, err)
 		}
 	}
 	return spec, nil
 }
 
 // userSuiteSpec is suiteSpec for the targets that take the user's files and inventory.
-func (p Program) userSuiteSpec(c command.Call) (scenarios.SuiteSpec, error) {
+func (p Program) userSuiteSpec(c command.Call) (runner.SuiteSpec, error) {
 	spec, err := p.suiteSpec(c, c.Args[0])
 	if err != nil {
 		return spec, err
 	}
 	spec.Inventory, spec.Group, spec.UnusedInventory = c.Text("inventory"), os.Getenv(envCluster), os.Getenv(envInventory)
 	spec.Markdown, spec.Strict, spec.Etcd = c.Text("markdown"), c.Bool("strict"), c.Text("etcd")
-	spec.Source = &scenarios.SuiteSource{ReadInventory: p.scenarioInventory}
+	spec.Source = &runner.SuiteSource{ReadInventory: p.scenarioInventory}
 	if spec.Group != "" {
 		spec.Prefix = envCluster + "=" + command.Quoted(spec.Group) + " " + spec.Prefix
 	}
@@ -95,15 +104,15 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return err
 	}
-	res, err := scenarios.RunSuite(ctx, spec)
+	res, err := runner.RunSuite(ctx, spec)
 	return suiteJudged(ctx, res.Verdict, err)
 }
 
 // suiteJudged gives the result of scenarios its exit status.
-func suiteJudged(ctx context.Context, verdict scenarios.Verdict, err error) error {
+func suiteJudged(ctx context.Context, verdict result.Verdict, err error) error {
 	switch {
-	case errors.Is(err, scenarios.ErrScenario), errors.Is(err, scenarios.ErrLab):
-		return exit(sop.ExitUsage, err)
+	case errors.Is(err, scenario.ErrScenario), errors.Is(err, rig.ErrLab):
+		return exit(output.ExitUsage, err)
 	case err != nil && verdict == "" && ctx.Err() == nil: // nothing was run
 		return infrastructure(err)
 	}
@@ -132,12 +141,12 @@ func (p Program) scenarioInit(ctx context.Context, c command.Call) error {
 		return failed(err)
 	}
 	dir := cmp.Or(c.Text("dir"), "etcd-scenarios")
-	files, err := scenarios.WriteStarters(ctx, dir, inv, group)
+	files, err := file.WriteStarters(ctx, dir, inv, group, scenarios.Schema)
 	for _, file := range files {
 		fmt.Fprintln(p.Stdout, file)
 	}
-	if errors.Is(err, scenarios.ErrScenario) {
-		return exit(sop.ExitUsage, err)
+	if errors.Is(err, scenario.ErrScenario) {
+		return exit(output.ExitUsage, err)
 	} else if err != nil {
 		return failed(err)
 	}
@@ -152,9 +161,9 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 		return err
 	}
 	p.sayBuiltIn(c)
-	verdict, err := scenarios.RunMutants(ctx, spec, c.List("only"))
-	if errors.Is(err, scenarios.ErrScenario) || errors.Is(err, scenarios.ErrLab) {
-		return exit(sop.ExitUsage, err)
+	verdict, err := runner.RunMutants(ctx, spec, c.List("only"))
+	if errors.Is(err, scenario.ErrScenario) || errors.Is(err, rig.ErrLab) {
+		return exit(output.ExitUsage, err)
 	}
 	return judged(ctx, verdict, err)
 }
@@ -162,56 +171,56 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 func (p Program) scenarioList(ctx context.Context, c command.Call) error {
 	pattern := c.Text("match")
 	if c.Bool("yaml") && (pattern == "" || pattern == "mutants") {
-		return exitf(sop.ExitUsage, "-yaml needs the scenarios to print, such as: %sscenario:list leader-killed-at-promote -yaml", p.called())
+		return exitf(output.ExitUsage, "-yaml needs the scenarios to print, such as: %sscenario:list leader-killed-at-promote -yaml", p.called())
 	}
 	if pattern == "mutants" {
-		for _, m := range scenarios.Mutants() {
+		for _, m := range runner.Mutants() {
 			fmt.Fprintf(p.Stdout, "%s\t%s\n", m.Name, m.Does)
 		}
 		return nil
 	}
-	all, err := scenarios.SuiteSpec{Pattern: cmp.Or(pattern, "*"), Inventory: c.Text("inventory"), Group: os.Getenv(envCluster), Source: &scenarios.SuiteSource{ReadInventory: p.scenarioInventory}}.Select(ctx)
+	all, err := runner.SuiteSpec{Pattern: cmp.Or(pattern, "*"), Inventory: c.Text("inventory"), Group: os.Getenv(envCluster), Source: &runner.SuiteSource{ReadInventory: p.scenarioInventory}}.Select(ctx)
 	if err != nil {
-		return exit(sop.ExitUsage, err)
+		return exit(output.ExitUsage, err)
 	}
 	switch {
 	case c.Bool("yaml"):
-		text, err := scenarios.FileText(all)
+		text, err := file.Text(all)
 		if err != nil {
-			return exit(sop.ExitUsage, err)
+			return exit(output.ExitUsage, err)
 		}
 		fmt.Fprint(p.Stdout, text)
 	case isTerminal(p.Stdout):
-		fmt.Fprint(p.Stdout, scenarios.Overview(all))
+		fmt.Fprint(p.Stdout, scenario.Overview(all))
 	default:
-		fmt.Fprint(p.Stdout, scenarios.ListText(all))
+		fmt.Fprint(p.Stdout, scenario.ListText(all))
 	}
 	return nil
 }
 
 func (p Program) scenarioReport(ctx context.Context, c command.Call) error {
-	path, err := scenarios.WriteReport(ctx, c.Args[0])
+	path, err := judge.WriteReport(ctx, c.Args[0])
 	switch {
-	case errors.Is(err, scenarios.ErrNoRun):
-		return exit(sop.ExitUsage, err)
-	case errors.Is(err, scenarios.ErrDamaged):
-		return exit(sop.ExitUndecided, err)
+	case errors.Is(err, result.ErrNoRun):
+		return exit(output.ExitUsage, err)
+	case errors.Is(err, result.ErrDamaged):
+		return exit(output.ExitUndecided, err)
 	case err != nil:
-		return exit(sop.ExitInfrastructure, err)
+		return exit(output.ExitInfrastructure, err)
 	}
 	fmt.Fprintln(p.Stdout, path)
 	return nil
 }
 
 func (p Program) scenarioCheck(ctx context.Context, c command.Call) error {
-	sum, err := scenarios.Check(ctx, c.Args[0])
+	sum, err := judge.Check(ctx, c.Args[0])
 	switch {
-	case errors.Is(err, scenarios.ErrNoRun):
-		return exit(sop.ExitUsage, err)
+	case errors.Is(err, result.ErrNoRun):
+		return exit(output.ExitUsage, err)
 	case err == nil:
 		fmt.Fprint(p.Stdout, sum.Text())
-	case !errors.Is(err, scenarios.ErrDamaged): // it cannot be read
-		return exit(sop.ExitInfrastructure, err)
+	case !errors.Is(err, result.ErrDamaged): // it cannot be read
+		return exit(output.ExitInfrastructure, err)
 	}
 	return judged(ctx, sum.Verdict, err)
 }
@@ -221,23 +230,23 @@ func (p Program) bench(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return infrastructure(err)
 	}
-	spec := scenarios.BenchSpec{
+	spec := bench.BenchSpec{
 		Executable: d.Executable, Root: d.Root, Out: d.Out, Seed: d.Seed, Report: p.Stderr, Path: os.Getenv("PATH"),
 		Lab: d.Lab, Only: c.List("only"), Count: c.Int("count"), Rate: float64(c.Int("rate")), Latency: c.Duration("latency"),
 	}
 	if spec.Machines, spec.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
 	}
-	switch err := scenarios.Bench(ctx, spec, p.Stdout); {
+	switch err := bench.Bench(ctx, spec, p.Stdout); {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return exitText(sop.ExitInterrupted, "interrupted")
-	case errors.Is(err, scenarios.ErrNoBenchmark), errors.Is(err, scenarios.ErrLab):
-		return exit(sop.ExitUsage, err)
+		return exitText(output.ExitInterrupted, "interrupted")
+	case errors.Is(err, bench.ErrNoBenchmark), errors.Is(err, rig.ErrLab):
+		return exit(output.ExitUsage, err)
 	case errors.Is(err, container.ErrNoDocker), errors.Is(err, embedded.ErrNoUserNamespaces):
 		return infrastructure(err)
 	default:
-		return exit(sop.ExitFailed, err)
+		return exit(output.ExitFailed, err)
 	}
 }

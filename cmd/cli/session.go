@@ -17,13 +17,17 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A session is one call with its inventory and its connections.
@@ -35,7 +39,7 @@ type session struct {
 
 	inv   *inventory.Inventory
 	group *inventory.Group
-	site  *sop.Site
+	site  *observe.Site
 
 	inLab bool          // of either kind
 	lab   *embedded.Lab // nil unless the lab is embedded
@@ -78,7 +82,7 @@ func (s *session) connect(ctx context.Context, needs access) error {
 		return err
 	}
 	if needs.early {
-		s.site.Connect(ctx, needs.newHosts...)
+		s.site.Observer().Connect(ctx, needs.newHosts...)
 	}
 	s.reachMembers(ctx, tunnel || s.call.Bool("tunnel"))
 	return nil
@@ -94,16 +98,16 @@ func (s *session) readInventory(ctx context.Context) error {
 
 func (s *session) useInventory(inv *inventory.Inventory, name string) (err error) {
 	if s.group, err = inv.Group(name); err != nil {
-		return fmt.Errorf("%w: %w", sop.ErrInventory, err)
+		return fmt.Errorf("%w: %w", view.ErrInventory, err)
 	}
 	s.inv = inv
 	state, keys := inv.Dirs()
-	s.site = &sop.Site{
+	s.site = &observe.Site{
 		Inventory: inv.Path, Loaded: inv, Progress: s.progress(), Group: name, Edit: "edit",
 		State: state, PKI: pki.Dir(keys),
-		Resolve: net.DefaultResolver.LookupHost, Ask: sop.AskVersion, Etcdutl: etcdutl.Run, Free: sop.FreeBytes,
-		Now: time.Now, Random: rand.Reader, Deadlines: sop.LongerDeadlines(s.group.TimeoutFactor), Self: sop.Self(),
-		Meter: sop.NewMeter(time.Now),
+		Resolve: net.DefaultResolver.LookupHost, Ask: observe.AskVersion, Etcdutl: etcdutl.Run, Free: engine.FreeBytes,
+		Now: time.Now, Random: rand.Reader, Deadlines: plan.LongerDeadlines(s.group.TimeoutFactor), Self: engine.Self(),
+		Meter: observe.NewMeter(time.Now),
 	}
 	if s.call.Has("inventory") {
 		s.site.Edit = s.call.Text("inventory")
@@ -120,12 +124,12 @@ func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, er
 		}
 		s.inLab = true
 		s.site.Hosts = func(spec inventory.Host) (host.Host, error) { return s.lab.Host(s.names.address(spec.Name)), nil }
-		s.names, err = scenarios.LabAddresses(s.lab.Info().Dir)
+		s.names, err = interactive.LabAddresses(s.lab.Info().Dir)
 		return false, err
 	}
 	if sudo := !needs.readOnly || needs.root; sudo && (s.call.Bool("askBecomePass") || inventory.FindConfig(os.Environ()).AsksBecomePassword() && isTerminal(s.Stdin)) {
 		if s.sudoPassword, err = s.askPassword(ctx, "sudo password: "); err != nil {
-			return false, cmp.Or(ctx.Err(), exitf(sop.ExitUsage, "-askBecomePass: %w", err))
+			return false, cmp.Or(ctx.Err(), exitf(output.ExitUsage, "-askBecomePass: %w", err))
 		}
 	}
 	if s.ssh, err = ssh.New(ssh.Config{ReadOnly: needs.readOnly, Root: needs.root, TimeoutFactor: s.group.TimeoutFactor}); err != nil {
@@ -161,10 +165,10 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 	if password != "" {
 		s.site.User, s.site.Password = user, password
 	}
-	var way sop.Way
+	var way observe.Way
 	switch {
 	case s.lab == nil && tunnel:
-		first, stop := context.WithTimeout(ctx, s.site.Deadlines[sop.Connecting])
+		first, stop := context.WithTimeout(ctx, s.site.Deadlines[plan.Connecting])
 		way = s.ssh.Through(first, s.withPassword(s.names.resolved(s.group.Hosts...)...))
 		stop()
 	case s.lab != nil && (os.Getenv(envInside) != s.inv.Lab || s.lab.Info().Loopback):
@@ -178,9 +182,9 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 		way, s.site.Resolve = s.names.resolving(way), s.names.lookup
 	}
 	if !s.inLab { // this machine's certificates are for production
-		s.site.Named = sop.ClientFiles{CA: os.Getenv(envCA), Cert: os.Getenv(envCert), Key: os.Getenv(envKey)}.Chosen()
+		s.site.Named = view.ClientFiles{CA: os.Getenv(envCA), Cert: os.Getenv(envCert), Key: os.Getenv(envKey)}.Chosen()
 	}
-	access := sop.Access{
+	access := observe.Access{
 		TLS: func() (*tls.Config, error) {
 			c, _, err := s.site.ClientTLS(s.group, s.site.Named, !s.inLab)
 			return c, err
@@ -190,7 +194,7 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 	}
 	s.site.Dial = access.Dialer()
 	if named := os.Getenv(envUser); named == "" || named == "root" { // etcd.pass has root's password
-		s.site.DialAs = func(user, password string) sop.Dialer {
+		s.site.DialAs = func(user, password string) observe.Dialer {
 			as := access
 			as.User, as.Password = user, password
 			return as.Dialer()
@@ -199,7 +203,7 @@ func (s *session) reachMembers(ctx context.Context, tunnel bool) {
 }
 
 // observe reads the state of the cluster and prints the header.
-func (s *session) observe(ctx context.Context, scope sop.Scope) (sop.View, error) {
+func (s *session) observe(ctx context.Context, scope view.Scope) (view.View, error) {
 	v, err := s.locate(ctx, scope)
 	if err == nil {
 		s.printHeader(v)
@@ -208,8 +212,8 @@ func (s *session) observe(ctx context.Context, scope sop.Scope) (sop.View, error
 }
 
 // printHeader says which cluster this is, and whether it is production.
-func (s *session) printHeader(v sop.View) {
-	fmt.Fprint(s.Stderr, sop.Header(v, s.place()))
+func (s *session) printHeader(v view.View) {
+	fmt.Fprint(s.Stderr, output.Header(v, s.place()))
 }
 
 func (s *session) place() string {
@@ -241,9 +245,9 @@ func (s *session) close() {
 
 // locate observes the cluster. If no member answers and there is no sign of Pigsty's URLs, it
 // asks the hosts for the members' scheme and ports.
-func (s *session) locate(ctx context.Context, scope sop.Scope) (sop.View, error) {
+func (s *session) locate(ctx context.Context, scope view.Scope) (view.View, error) {
 	v, err := s.site.Observe(ctx, scope)
-	plainHTTP := slices.ContainsFunc(v.Looks, sop.Look.HandshakeFailed)
+	plainHTTP := slices.ContainsFunc(v.Looks, view.Look.HandshakeFailed)
 	isPigstySite := v.Wanted.IsSet("etcd_seq") && v.Admin.CA != "" && !plainHTTP
 	mayHaveOtherPort := v.Wanted.IsSet("etcd_port") // the inventory's may not be rolled out yet
 	hasKnownEndpoints := isPigstySite && !mayHaveOtherPort

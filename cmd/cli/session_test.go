@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 func TestInventoryLengthensTheTimeLimits(t *testing.T) {
@@ -20,8 +20,8 @@ func TestInventoryLengthensTheTimeLimits(t *testing.T) {
 		p := programFor(t, "status")
 		s := &session{Program: p.Program, call: p.call}
 		require.NoError(t, s.useInventory(inv, "etcd"))
-		standard := sop.StandardDeadlines()
-		require.Equal(t, factor*standard[sop.Acting], s.site.Deadlines[sop.Acting])
-		require.Equal(t, standard[sop.Calling], s.site.Deadlines[sop.Calling], "a call must not outlast the lock")
+		standard := plan.StandardDeadlines()
+		require.Equal(t, factor*standard[plan.Acting], s.site.Deadlines[plan.Acting])
+		require.Equal(t, standard[plan.Calling], s.site.Deadlines[plan.Calling], "a call must not outlast the lock")
 	}
 }

@@ -6,8 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func (p Program) status(ctx context.Context, c command.Call) error {
@@ -19,11 +23,11 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 	if c.Bool("rehearse") {
 		return s.rehearse(ctx, nil, nil)
 	}
-	v, err := s.site.Examine(ctx)
+	v, err := diagnose.Examine(ctx, s.site.Observer())
 	if err != nil {
 		return failed(err)
 	}
-	report := sop.ReportFor(v, s.caller())
+	report := report.ReportFor(v, s.caller())
 	if c.Bool("json") {
 		report.Diagnoses = append(report.Diagnoses, s.laterDiagnoses(v)...)
 		s.printHeader(v)
@@ -40,12 +44,12 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 			ids = append(ids, strings.TrimSpace(d.ID+" "+d.Host))
 		}
 	}
-	return exitf(sop.ExitFailed, "the cluster needs action: %s", strings.Join(slices.Compact(ids), ", "))
+	return exitf(output.ExitFailed, "the cluster needs action: %s", strings.Join(slices.Compact(ids), ", "))
 }
 
 // caller describes how this call reached the cluster, so that advice does the same.
-func (s *session) caller() sop.Caller {
-	c := sop.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), AskBecomePass: s.call.Bool("askBecomePass"), Embedded: s.lab != nil}
+func (s *session) caller() advice.Caller {
+	c := advice.Caller{Prefix: s.prefix(), Tunnel: s.call.Bool("tunnel"), Sudo: s.call.Bool("sudo"), AskBecomePass: s.call.Bool("askBecomePass"), Embedded: s.lab != nil}
 	if c.Embedded {
 		c.LabHosts = s.lab.Root("")
 	}
@@ -54,12 +58,12 @@ func (s *session) caller() sop.Caller {
 
 // laterDiagnoses returns the diagnoses about certificates that status would make within some days. A lab asks for
 // them with ETCDRILL_DAYS_AHEAD.
-func (s *session) laterDiagnoses(v sop.View) (later []sop.Diagnosis) {
+func (s *session) laterDiagnoses(v view.View) (later []report.Diagnosis) {
 	const daysBetweenChecks = 10
 	now := v.Taken
 	for day := daysBetweenChecks; day <= s.hooks.daysAhead; day += daysBetweenChecks {
 		v.Taken = now.AddDate(0, 0, day)
-		for _, d := range sop.Diagnose(v, s.caller()) {
+		for _, d := range report.Diagnose(v, s.caller()) {
 			if d.ID == "tls-expiring" {
 				later = append(later, d)
 			}

@@ -17,7 +17,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // init takes over if a lab has started this binary.
@@ -40,7 +42,7 @@ func startedAsEtcdrill() bool {
 func Start(t testing.TB, options ...Option) *scenarios.Cluster {
 	t.Helper()
 	spec := configure(t, scenarios.Start{}, options)
-	c, err := scenarios.StartCluster(labContext(t), spec.SuiteSpec, spec.Start)
+	c, err := runner.StartCluster(labContext(t), spec.SuiteSpec, spec.Start)
 	if err != nil {
 		t.Fatalf("etcdtest: start a cluster: %v", err)
 	}
@@ -73,7 +75,7 @@ func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenari
 func report(t testing.TB, sc scenarios.Scenario, res scenarios.SuiteResult) {
 	t.Helper()
 	for _, r := range res.Results { // a kill sweep has several
-		if r.Verdict != scenarios.Pass && (r.Verdict != scenarios.Skipped || res.Verdict != scenarios.Pass) {
+		if r.Verdict != scenarios.Pass && (r.Verdict != result.Skipped || res.Verdict != scenarios.Pass) {
 			t.Errorf("%setcdtest: scenario %s: %s: %s",
 				describeKill(sc, r.Scenario), r.Scenario.Name, r.Verdict, strings.Join(r.Reasons, "\n"))
 		}
@@ -93,7 +95,7 @@ func configure(t testing.TB, start scenarios.Start, options []Option) settings {
 	t.Helper()
 	if startedAsEtcdrill() { // a lab's process is running the tests, and must not start more labs
 		fmt.Fprintln(os.Stderr, "Error: cli.Register was called too late: call it from an init function")
-		os.Exit(sop.ExitUsage)
+		os.Exit(output.ExitUsage)
 	}
 	s, err := defaults(t.ArtifactDir())
 	s.Start = start

@@ -17,8 +17,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/cmd/etcdtest"
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // A recorder is a test whose failures are expected.
@@ -78,7 +80,7 @@ func TestClusterFromStartToCleanup(t *testing.T) {
 
 		o, err := c.Run(ctx, "removeMember", "LEADER")
 		require.ErrorContains(t, err, "refused by safeguard")
-		require.Equal(t, sop.ExitRefused, o.Status)
+		require.Equal(t, output.ExitRefused, o.Status)
 		_, err = c.Run(ctx, "addMember", c.Spares()[0], "-plan")
 		require.NoError(t, err)
 		require.Len(t, c.Members(), 1, "neither a refusal nor a plan changes the members")
@@ -122,10 +124,10 @@ func TestBadOptionsFailTheTest(t *testing.T) {
 func TestOwnCheckFailsTheTest(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	check := scenarios.NewInspection("mine", func(_ context.Context, c *scenarios.Cluster) error {
+	check := execute.NewInspection("mine", func(_ context.Context, c *execute.Cluster) error {
 		return fmt.Errorf("%d is too few", len(c.Members()))
 	})
-	sc := scenarios.Scenario{Name: "own", Procedure: "status", Quiet: true, Inspections: []scenarios.Inspection{check}}
+	sc := scenario.Scenario{Name: "own", Procedure: "status", Quiet: true, Inspections: []judge.Inspection{check}}
 	require.Contains(t, failures(t, func(t testing.TB) { etcdtest.RunScenario(t, sc, etcdtest.WithMembers(1)) }), "violation: mine: 1 is too few")
 }
 
@@ -133,11 +135,11 @@ func TestAuthenticationAndFaultThatNeverStarts(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
-	c := etcdtest.Start(t, etcdtest.WithMembers(1), etcdtest.WithStart(func(s *scenarios.Start) { s.Blank = true }))
+	c := etcdtest.Start(t, etcdtest.WithMembers(1), etcdtest.WithStart(func(s *scenario.Start) { s.Blank = true }))
 	require.Empty(t, c.Endpoints())
 	o, err := c.Run(ctx, "createCluster", "-auth", "-fault=pause@set-aside-data")
 	require.Error(t, err, "a new cluster has no data to set aside")
-	require.Equal(t, sop.ExitOK, o.Status, err)
+	require.Equal(t, output.ExitOK, o.Status, err)
 	auth, err := c.Client().AuthStatus(ctx)
 	require.NoError(t, err)
 	require.True(t, auth.Enabled)

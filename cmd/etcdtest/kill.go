@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 // maxSweepLabs does not grow with the CPUs, because the members of all labs sync to one disk.
@@ -76,7 +76,7 @@ func undeclaredSteps(r scenarios.Result) (ids []string) {
 		return nil
 	}
 	for _, m := range r.Points {
-		if id := string(m.StepID); m.State == sop.Recorded && !slices.Contains(target.Steps, id) {
+		if id := string(m.StepID); m.State == journal.Recorded && !slices.Contains(target.Steps, id) {
 			ids = append(ids, id)
 		}
 	}

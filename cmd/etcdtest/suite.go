@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/result"
 )
 
 // RunSuite runs what scenario:run would for a pattern: scenario files, directories of them, or built-in tiers,
@@ -47,7 +48,7 @@ func runSelected(t *testing.T, sc scenarios.Scenario, spec scenarios.SuiteSpec) 
 	if err != nil {
 		t.Fatalf("etcdtest: run scenario %s: %v", sc.Name, err)
 	}
-	if r := res.Results[0]; r.Verdict == scenarios.Skipped {
+	if r := res.Results[0]; r.Verdict == result.Skipped {
 		t.Skip("NOT TESTED: " + strings.Join(r.Reasons, "; "))
 	}
 	report(t, sc, res)

@@ -1,4 +1,4 @@
-// Code generated from sop/internal/target by "go generate ./cmd/..."; DO NOT EDIT.
+// Code generated from sop/target by "go generate ./cmd/..."; DO NOT EDIT.
 
 package targets
 

@@ -5,7 +5,6 @@ import (
 	"go/token"
 	"go/types"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -269,7 +268,7 @@ func TestOneProcedurePerFile(t *testing.T) {
 	v := violations{}
 	found := 0
 	for _, f := range sources(t) {
-		if f.test || !within(f.dir, []string{"sop/internal"}) {
+		if f.test || !isLayered("sop", f.dir) {
 			continue
 		}
 		for _, d := range f.ast.Decls {
@@ -279,7 +278,7 @@ func TestOneProcedurePerFile(t *testing.T) {
 			}
 			found++
 			name := receiver(fn)
-			if want := "sop/internal/procedure/" + snake(name) + ".go"; f.path != want {
+			if want := "sop/procedure/" + snake(name) + ".go"; f.path != want {
 				v.add(f, fn, "procedure %s belongs into %s: who looks for a procedure finds it by its name", name, want)
 			}
 		}
@@ -318,21 +317,12 @@ func snake(name string) string {
 	return b.String()
 }
 
-func TestLegacyNamesAreDeprecated(t *testing.T) {
-	for _, name := range []string{"sop/legacy.go", "scenarios/legacy.go"} {
-		declaration := regexp.MustCompile(`(?m)(?:^//.*\n)*^((?:func|type|const|var) .*)`)
-		for _, m := range declaration.FindAllStringSubmatch(ReadFile(t, name), -1) {
-			require.Contains(t, m[0], "//\n// Deprecated: ", "%s: say what replaces %s", name, m[1])
-		}
-	}
-}
-
 func TestRefusalsAndSafeguardsAreWrittenAsSpecs(t *testing.T) {
-	const adapter = "sop/internal/plan/refusal_advice.go"
+	const adapter = "sop/plan/refusal_advice.go"
 	const why = "its commands would be text, which cannot be adapted to the caller or the host"
 	v := violations{}
 	for _, f := range sources(t) {
-		if f.test || f.path == adapter || !within(f.dir, []string{"sop/internal"}) {
+		if f.test || f.path == adapter || !isLayered("sop", f.dir) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {

@@ -73,7 +73,7 @@ func TestEverySafeguardIsDescribed(t *testing.T) {
 	for _, s := range command.Safeguards() {
 		described = append(described, s.Name)
 	}
-	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/internal/plan/safeguard/table.go")
+	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/plan/safeguard/table.go")
 }
 
 // safeguards returns the declared names that code other than the declarations uses for a refusal: in
@@ -83,7 +83,7 @@ func safeguards(t *testing.T) []string {
 	nameOf, used := map[string]string{}, map[string]bool{}
 	var names []ast.Expr
 	for _, f := range sources(t) {
-		if f.test || !within(f.dir, []string{"sop/internal", "sop/runbook"}) {
+		if f.test || !(isLayered("sop", f.dir) || f.dir == "sop/runbook") {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
@@ -98,7 +98,7 @@ func safeguards(t *testing.T) []string {
 					names = append(names, valueOfKey(n, key))
 				}
 			case *ast.ValueSpec:
-				if f.dir == "sop/internal/plan/safeguard" && path.Base(f.path) == "names.go" {
+				if f.dir == "sop/plan/safeguard" && path.Base(f.path) == "names.go" {
 					nameOf[n.Names[0].Name] = unquote(n.Values[0].(*ast.BasicLit))
 				}
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// groups lists the folders under internal. The packages in one may import those in the folders after it.
+// groups lists the folders of the layers, in the root or under internal. The packages in one may import those in the folders after it.
 var groups = map[string][]string{
 	"sop": {
 		"fake", "output", "status", "engine", "target", "procedure", "observe", "step", "state", "health",
@@ -21,7 +21,7 @@ var groups = map[string][]string{
 
 // layers is stricter, and names single packages: it keeps a procedure from observing, for example.
 // It gives, for each layer, those directly below it. A layer may import those, and whatever
-// they may import. Any other package under internal is a leaf, and imports no layer.
+// they may import. Any other package in those folders is a leaf, and imports no layer.
 var layers = map[string]map[string][]string{
 	"sop": {
 		"view": nil, "fact": {"view"}, "show": {"view"}, "safeguard": {"fact", "show"}, "plan": {"safeguard"},
@@ -47,17 +47,23 @@ func isBelow(order map[string][]string, lower, upper string) bool {
 	})
 }
 
-// groupOf returns the folder under internal that has a package.
-func groupOf(root, dir string) (group string, isInternal bool) {
+// groupOf returns the folder of the layers that has a package. Every folder under internal is one.
+func groupOf(root, dir string) (group string, found bool) {
 	below, isInternal := strings.CutPrefix(dir, root+"/internal/")
-	group, _, _ = strings.Cut(below, "/")
-	return group, isInternal
+	group, _, _ = strings.Cut(strings.TrimPrefix(below, root+"/"), "/")
+	isInRoot := strings.HasPrefix(dir, root+"/") && slices.Contains(groups[root], group)
+	return group, isInternal || isInRoot
+}
+
+func isLayered(root, dir string) bool {
+	_, found := groupOf(root, dir)
+	return found
 }
 
 func mayImport(root, dir, imported string) bool {
 	own, _ := groupOf(root, dir)
-	other, isInternal := groupOf(root, imported)
-	if !isInternal {
+	other, found := groupOf(root, imported)
+	if !found {
 		return imported != root // the public package is above all
 	}
 	if slices.Index(groups[root], other) < slices.Index(groups[root], own) {
@@ -69,12 +75,11 @@ func mayImport(root, dir, imported string) bool {
 
 func TestLayersImportDownward(t *testing.T) {
 	require.False(t, mayImport("sop", "sop/internal/etcd/member", "sop/internal/postgres/clients"))
-	require.False(t, mayImport("sop", "sop/internal/procedure", "sop/internal/observe"))
+	require.False(t, mayImport("sop", "sop/procedure", "sop/observe"))
 	v := violations{}
 	for _, f := range sources(t) {
 		root, _, _ := strings.Cut(f.dir, "/")
-		_, isInternal := groupOf(root, f.dir)
-		if groups[root] == nil || !isInternal || strings.HasSuffix(f.path, "_test.go") {
+		if groups[root] == nil || !isLayered(root, f.dir) || strings.HasSuffix(f.path, "_test.go") {
 			continue
 		}
 		for _, imp := range f.ast.Imports {
@@ -87,12 +92,12 @@ func TestLayersImportDownward(t *testing.T) {
 	v.report(t)
 }
 
-func TestEveryInternalPackageIsInAGroupAndInTheREADME(t *testing.T) {
+func TestEveryLayeredPackageIsInAGroupAndInTheREADME(t *testing.T) {
 	for root, want := range groups {
 		readme := ReadFile(t, root+"/README.md")
 		var folders, names []string
 		for dir := range packages(t) {
-			if group, isInternal := groupOf(root, dir); isInternal {
+			if group, found := groupOf(root, dir); found {
 				folders = append(folders, group)
 				names = append(names, path.Base(dir))
 				_, row, hasRow := strings.Cut(readme, "\n| `"+group+"` |")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/internal/target"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func TestCallsOfEveryReleaseBind(t *testing.T) {

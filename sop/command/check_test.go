@@ -270,7 +270,7 @@ func TestWaivable(t *testing.T) {
 					waivable = append(waivable, n.Args[0])
 				}
 			case *ast.CompositeLit:
-				require.Nil(t, safeguardField(n, "Risk"), "%s: call plan.Waivable; the text belongs in sop/internal/plan/safeguard", path)
+				require.Nil(t, safeguardField(n, "Risk"), "%s: call plan.Waivable; the text belongs in sop/plan/safeguard", path)
 			}
 			return true
 		})

@@ -16,5 +16,5 @@
 // The flag and pflag packages do not fit. The first stops at the first argument, the second
 // reads -plan as four short flags, and both read "-clean false" as -clean=true.
 //
-// The targets are declared in sop/internal/target.
+// The targets are declared in sop/target.
 package command

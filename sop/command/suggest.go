@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop/internal/target"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Users bring habits from etcdctl and Ansible. Those command lines are refused, because their

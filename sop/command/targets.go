@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop/internal/target"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A Target is a command, with its arguments and flags.

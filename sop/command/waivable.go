@@ -1,6 +1,6 @@
 package command
 
-import "github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+import "github.com/etcdrill/etcdrill/sop/plan/safeguard"
 
 // A Safeguard describes a check that can refuse a procedure.
 type Safeguard struct {

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The outline is the plan of the whole runbook. It is shown, reviewed and confirmed, and its safeguards decide
@@ -44,7 +43,7 @@ func (e *execution) Outline(decisive plan.Plan, v view.View) plan.Plan {
 	}
 	pl := decisive
 	pl.Stages, pl.ReadOnly = nil, false
-	pl.Stamp = step.Stamp(e.call.Began)
+	pl.Stamp = plan.Stamp(e.call.Began)
 	if e.leftStopped != "" {
 		pl.Stages = append(pl.Stages, laterStage(plan.StepStart, "start etcd on "+e.leftStopped))
 	}

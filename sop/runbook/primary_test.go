@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestNoPrimaryOn(t *testing.T) {

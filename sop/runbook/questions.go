@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // answers are those of one runbook, from its first run to its end.
@@ -152,9 +152,9 @@ func (r *Runbook) Keys(prefix string) []string {
 // time.Now, which would give a run that continues other steps.
 func (r *Runbook) Stamp() string {
 	if r.sample != nil {
-		return step.Stamp(time.Time{})
+		return plan.Stamp(time.Time{})
 	}
-	return step.Stamp(r.answers.began)
+	return plan.Stamp(r.answers.began)
 }
 
 func isInInventory(v view.View, host string) bool {

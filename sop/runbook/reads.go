@@ -8,11 +8,11 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A reader adds keys, users and roles to a view, which has none. It reads them when a condition first asks,
@@ -48,7 +48,7 @@ func (r *reader) forget() {
 
 // follow forgets the answers that belong to another observation than v. The caller holds mu.
 func (r *reader) follow(v view.View) {
-	observation := view.ExtrasOf(&v).Derived
+	observation := v.Derived
 	if r.keysRead != nil && r.observation == observation {
 		return
 	}

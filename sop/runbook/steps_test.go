@@ -15,14 +15,15 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/output"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/runbook"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func (s *site) offboard(r *runbook.Runbook) {
@@ -114,7 +115,7 @@ func TestLoginOfARunningPatroniIsNotDeleted(t *testing.T) {
 		pl, v := s.dryRun(deleteUser)
 		require.Empty(t, pl.Objections(v), "without authentication, no client needs its user")
 
-		g.MustAs(g.AsRoot(), sop.EnableAuth{})
+		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
 		deleteUser.admin = g.AsRoot()
 		s.mustRefuse(deleteUser, safeguard.LoginInUse, "logs in as patroni")
 		deleteRole := call{list: func(r *runbook.Runbook) { r.DeleteRole("patroni") }, admin: g.AsRoot()}
@@ -355,7 +356,7 @@ func TestDeclarationComesFromTheList(t *testing.T) {
 	})
 	require.Equal(t, []string{"CLUSTER"}, target.Args)
 	require.Equal(t, []sop.TargetOption{{Name: "ticket", Help: "the ticket (none)"}, {Name: "backup", Help: "save one", IsSwitch: true}}, target.Options)
-	require.Equal(t, []sop.StepID{"transfer-leader", "stop", "reboot", "start", "switch-over"}, target.Steps)
+	require.Equal(t, []plan.StepID{"transfer-leader", "stop", "reboot", "start", "switch-over"}, target.Steps)
 	require.Equal(t, "not-primary", target.Safeguards[0].Name)
 	require.Equal(t, []string{"snapshot"}, (*targetinfo.RunbookOf(&target)).Calls)
 }

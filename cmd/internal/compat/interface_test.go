@@ -15,10 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/check"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 var record = flag.String("record", "", "write the current interface to this file, for a new release")
@@ -91,15 +95,15 @@ func parameters() (lines []string) {
 // jsonOutputs describes the JSON that commands print or store.
 func jsonOutputs() []string {
 	return slices.Concat(
-		jsonKeys("status", reflect.TypeFor[sop.Report]()),
-		jsonKeys("alarms", reflect.TypeFor[sop.AlarmReport]()),
-		jsonKeys("plan", reflect.TypeFor[sop.PlanRecord]()),
-		jsonKeys("journal", reflect.TypeFor[sop.Record]()),
-		jsonKeys("snapshot", reflect.TypeFor[sop.Saved]()),
-		jsonKeys("restore", reflect.TypeFor[sop.Restoring]()),
-		jsonKeys("clients", reflect.TypeFor[sop.ClientRecord]()),
+		jsonKeys("status", reflect.TypeFor[report.Report]()),
+		jsonKeys("alarms", reflect.TypeFor[procedure.AlarmReport]()),
+		jsonKeys("plan", reflect.TypeFor[plan.PlanRecord]()),
+		jsonKeys("journal", reflect.TypeFor[journal.Record]()),
+		jsonKeys("snapshot", reflect.TypeFor[view.Saved]()),
+		jsonKeys("restore", reflect.TypeFor[view.Restoring]()),
+		jsonKeys("clients", reflect.TypeFor[view.ClientRecord]()),
 		jsonKeys("inventory", reflect.TypeFor[inventory.Report]()),
-		jsonKeys("summary", reflect.TypeFor[scenarios.Summary]()),
+		jsonKeys("summary", reflect.TypeFor[result.Summary]()),
 		jsonKeys("evidence", reflect.TypeFor[check.Evidence]()),
 	)
 }

@@ -9,14 +9,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The files of 730d342 are the directories of two admin hosts.
 //
 // rollback/ is from the embedded lab. reloadConfig -settings -restart was killed after it had
 // changed max-txn-ops on 10.10.10.10 and restarted that member. No public name reads
-// its record, so TestRollbackRecordOpens is in sop/internal/observe.
+// its record, so TestRollbackRecordOpens is in sop/observe.
 //
 // restore/ was written by the release's engine on the fakes, whose clock starts in 2000. The
 // snapshot s.db names pg-test-1 as Patroni's leader, and pg-test-2 became the primary later.
@@ -26,7 +28,7 @@ func TestUnfinishedRestoreOpens(t *testing.T) {
 	dir := filepath.Join(stored(t, "730d342"), "restore")
 	now := time.Date(2000, 1, 1, 0, 5, 0, 0, time.UTC)
 	site := offlineSite(dir, now)
-	v, err := site.Observe(t.Context(), sop.Scope{})
+	v, err := site.Observe(t.Context(), view.Scope{})
 	require.NoError(t, err)
 	restoring := v.Admin.Restoring
 	require.NotNil(t, restoring)
@@ -35,20 +37,20 @@ func TestUnfinishedRestoreOpens(t *testing.T) {
 	var record map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(read(t, filepath.Join(site.State, "restore.etcd")), &record))
 	// The leaders that were chosen in advance could lose rows, so they are not used. Data that has
-	// them is made again: see TestRestoreBeginsAgainWithoutItsSeed in sop/internal/procedure.
+	// them is made again: see TestRestoreBeginsAgainWithoutItsSeed in sop/procedure.
 	delete(record, "patroni")
 	public, err := json.Marshal(record)
 	require.NoError(t, err)
 	requireWhole(t, public, restoring)
 
-	saved, err := sop.ReadSnapshot(filepath.Join(dir, "s.db"))
+	saved, err := snapshotfile.ReadSnapshot(filepath.Join(dir, "s.db"))
 	require.NoError(t, err)
 	require.Equal(t, saved.SHA256, restoring.SHA256)
 
-	var first sop.Record
+	var first journal.Record
 	journal := read(t, find(t, dir, ".etcdrill/runs/*-restore/journal.jsonl")[0])
 	require.NoError(t, json.NewDecoder(bytes.NewReader(journal)).Decode(&first))
 	//lint:ignore SA1019 programs of earlier releases call it
-	_, interrupted := site.CutOff(first.Procedure, now)
+	_, interrupted := site.Observer().StateDir().History().InterruptedAt(first.Procedure, now)
 	require.True(t, interrupted, "the killed restore is resumed")
 }

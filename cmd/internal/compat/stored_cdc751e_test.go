@@ -3,15 +3,16 @@ package compat
 import (
 	"encoding/json"
 	"path/filepath"
-	"reflect"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The files of cdc751e are from a lab in which a cluster was created with authentication.
@@ -22,16 +23,15 @@ import (
 func TestRecordsOfAuthenticationOpen(t *testing.T) {
 	dir := stored(t, "cdc751e")
 	site := offlineSite(filepath.Join(dir, "admin"), time.Date(2026, 12, 27, 8, 40, 0, 0, time.UTC))
-	v, err := site.Observe(t.Context(), sop.Scope{})
+	v, err := site.Observe(t.Context(), view.Scope{})
 	require.NoError(t, err)
-	require.Equal(t, "a67eea90c31d6818", sop.ID(v.Admin.ClusterID))
+	require.Equal(t, "a67eea90c31d6818", view.ID(v.Admin.ClusterID))
 	require.Empty(t, v.Admin.CAProblem)
 	requireWhole(t, read(t, filepath.Join(site.State, "clients.etcd.json")), v.Admin.Clients)
 
 	// The lost users are printed only while a cluster runs.
-	lost := reflect.ValueOf(v.Admin).FieldByName("extras").FieldByName("RecordedLostAuth")
-	require.False(t, lost.IsNil())
-	require.Equal(t, "root", lost.Elem().FieldByName("Users").Index(0).String())
+	require.NotNil(t, v.Admin.RecordedLostAuth)
+	require.Equal(t, "root", v.Admin.RecordedLostAuth.Users[0])
 
 	env, err := config.ParseClientEnv(read(t, filepath.Join(dir, "host/etc/profile.d/etcdctl.sh")))
 	require.NoError(t, err)
@@ -41,10 +41,10 @@ func TestRecordsOfAuthenticationOpen(t *testing.T) {
 func TestBackupsOpen(t *testing.T) {
 	dir := stored(t, "cdc751e")
 	for _, file := range append(find(t, dir, "admin/.etcdrill/snapshots/*.db"), filepath.Join(dir, "scenarios/backup.db")) {
-		var record sop.Saved
+		var record view.Saved
 		require.NoError(t, json.Unmarshal(read(t, file+".json"), &record))
 		requireWhole(t, read(t, file+".json"), record)
-		saved, err := sop.ReadSnapshot(file)
+		saved, err := snapshotfile.ReadSnapshot(file)
 		require.NoError(t, err)
 		require.Equal(t, record.ClusterID, saved.ClusterID)
 	}
@@ -55,9 +55,9 @@ func TestBackupsOpen(t *testing.T) {
 
 func TestScenarioFilesOpen(t *testing.T) {
 	t.Chdir(filepath.Join(stored(t, "cdc751e"), "scenarios"))
-	all, err := scenarios.SuiteSpec{Pattern: "./etcd-scenarios"}.Select(t.Context())
+	all, err := runner.SuiteSpec{Pattern: "./etcd-scenarios"}.Select(t.Context())
 	require.NoError(t, err)
-	byName := map[string]scenarios.Scenario{}
+	byName := map[string]scenario.Scenario{}
 	for _, sc := range all {
 		byName[sc.Name] = sc
 	}

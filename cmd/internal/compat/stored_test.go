@@ -17,13 +17,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/cmd/cli"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The files of 0486b30 are from a lab in which a cluster was created, saved and restored.
@@ -94,7 +101,7 @@ func TestJournalsOpen(t *testing.T) {
 	}
 	for _, path := range journals {
 		content := read(t, path)
-		records, err := sop.ReadJournal(bytes.NewReader(content))
+		records, err := journal.ReadJournal(bytes.NewReader(content))
 		require.NoError(t, err)
 		lines := slices.Collect(bytes.Lines(content))
 		require.Len(t, records, len(lines))
@@ -110,14 +117,14 @@ func TestJournalsOpen(t *testing.T) {
 	}
 }
 
-func offlineSite(dir string, now time.Time) *sop.Site {
+func offlineSite(dir string, now time.Time) *observe.Site {
 	offline := errors.New("this test has no hosts")
-	return &sop.Site{
+	return &observe.Site{
 		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd",
 		State: filepath.Join(dir, ".etcdrill"), PKI: pki.Dir(filepath.Join(dir, "files", "pki")),
-		Now: func() time.Time { return now }, Deadlines: sop.StandardDeadlines(),
+		Now: func() time.Time { return now }, Deadlines: plan.StandardDeadlines(),
 		Hosts: func(inventory.Host) (host.Host, error) { return nil, offline },
-		Dial:  func(context.Context, string) (sop.Etcd, error) { return nil, offline },
+		Dial:  func(context.Context, string) (observe.Etcd, error) { return nil, offline },
 	}
 }
 
@@ -130,11 +137,11 @@ func TestAdminStateOpens(t *testing.T) {
 
 	now := time.Date(2026, 12, 26, 16, 5, 0, 0, time.UTC)
 	site := offlineSite(dir, now)
-	v, err := site.Observe(t.Context(), sop.Scope{})
+	v, err := site.Observe(t.Context(), view.Scope{})
 	require.NoError(t, err)
 	a := v.Admin
 
-	require.Equal(t, "cc3f432692cf1add", sop.ID(a.ClusterID))
+	require.Equal(t, "cc3f432692cf1add", view.ID(a.ClusterID))
 	require.Equal(t, []string{"10.10.10.9"}, a.Debts, "pending updates")
 	require.Contains(t, a.Added, "10.10.10.13")
 	requireWhole(t, read(t, filepath.Join(site.State, "restore.etcd")), a.Restoring)
@@ -145,14 +152,14 @@ func TestAdminStateOpens(t *testing.T) {
 	require.ElementsMatch(t, []string{"etcd-1", "etcd-2", "etcd-3", "etcd-4"}, slices.Collect(maps.Keys(a.Issued)))
 
 	//lint:ignore SA1019 programs of earlier releases call it
-	began, interrupted := site.CutOff("restart", now)
+	began, interrupted := site.Observer().StateDir().History().InterruptedAt("restart", now)
 	require.True(t, interrupted, "the killed restart is resumed")
 	require.Equal(t, "16:02:58", began.Format(time.TimeOnly))
 	//lint:ignore SA1019 programs of earlier releases call it
-	_, interrupted = site.CutOff("addMember 10.10.10.13", now)
+	_, interrupted = site.Observer().StateDir().History().InterruptedAt("addMember 10.10.10.13", now)
 	require.False(t, interrupted)
 
-	saved, err := sop.ReadSnapshot(snapshot)
+	saved, err := snapshotfile.ReadSnapshot(snapshot)
 	require.NoError(t, err, "the snapshot matches its record")
 	require.Equal(t, int64(1000000009), saved.Revision)
 	require.Equal(t, a.ClusterID, saved.ClusterID)
@@ -179,17 +186,17 @@ func TestRunDirectoryOpens(t *testing.T) {
 }
 
 func requireRunOpens(t *testing.T, dir, command string) {
-	summary, err := scenarios.Check(t.Context(), dir)
+	summary, err := judge.Check(t.Context(), dir)
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, summary.Verdict)
+	require.Equal(t, result.Pass, summary.Verdict)
 	require.Positive(t, summary.AckedWrites)
 
-	report, err := scenarios.WriteReport(t.Context(), dir)
+	report, err := judge.WriteReport(t.Context(), dir)
 	require.NoError(t, err)
 	require.Contains(t, string(read(t, report)), command, "its commands are on the timeline")
 
 	content := read(t, filepath.Join(dir, "summary.json"))
-	var decoded scenarios.Summary
+	var decoded result.Summary
 	require.NoError(t, json.Unmarshal(content, &decoded))
 	requireWhole(t, content, decoded)
 }
@@ -211,12 +218,12 @@ func TestKeysOfClientEnv(t *testing.T) {
 }
 
 func TestExitStatuses(t *testing.T) {
-	refusal := &sop.Refusal{Safeguard: "quorum"}
-	require.Equal(t, 0, sop.ExitStatus(nil, true))
-	require.Equal(t, 1, sop.ExitStatus(refusal, true))
-	require.Equal(t, 2, sop.ExitStatus(sop.ErrInventory, false))
-	require.Equal(t, 3, sop.ExitStatus(refusal, false))
-	require.Equal(t, 4, sop.ExitStatus(sop.ErrUndecided, true))
-	require.Equal(t, 5, sop.ExitStatus(sop.ErrGround, false))
-	require.Equal(t, 130, sop.ExitStatus(sop.ErrInterrupted, true))
+	refusal := &plan.Refusal{Safeguard: "quorum"}
+	require.Equal(t, 0, output.ExitStatus(nil, true))
+	require.Equal(t, 1, output.ExitStatus(refusal, true))
+	require.Equal(t, 2, output.ExitStatus(view.ErrInventory, false))
+	require.Equal(t, 3, output.ExitStatus(refusal, false))
+	require.Equal(t, 4, output.ExitStatus(engine.ErrUndecided, true))
+	require.Equal(t, 5, output.ExitStatus(view.ErrGround, false))
+	require.Equal(t, 130, output.ExitStatus(plan.ErrInterrupted, true))
 }

@@ -5,7 +5,7 @@
 // `go generate ./cmd/...`. A test fails if a section is out of date.
 package main
 
-//go:generate go test ../../../sop/internal/plan/namegen -rewrite
+//go:generate go test ../../../sop/plan/namegen -rewrite
 //go:generate go run . ../../../docs
-//go:generate go test ../../../sop/internal/status/diagnose -run TestReference -rewrite
+//go:generate go test ../../../sop/status/diagnose -run TestReference -rewrite
 //go:generate go test ../../../sop/internal/postgres/clients -run TestReference -rewrite

@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -23,9 +24,9 @@ var sections = []section{
 	{"lab/scenarios.md", "scenario-keys", scenarioKeys},
 	{"tasks/README.md", "tasks", taskTable},
 	{"lab/ci.md", "action", actionTable},
-	{"lab/checks.md", "checks", scenarios.CheckList},
+	{"lab/checks.md", "checks", judge.CheckList},
 	{"reference/variables.md", "variables", inventory.Reference},
-	{"lab/faults.md", "faults", func() string { return "```text\n" + scenarios.FaultList() + "```\n" }},
+	{"lab/faults.md", "faults", func() string { return "```text\n" + scenario.FaultList() + "```\n" }},
 }
 
 func main() {

@@ -18,7 +18,7 @@ import (
 
 //go:generate go run . ../../..
 
-const notice = "// Code generated from sop/internal/target by \"go generate ./cmd/...\"; DO NOT EDIT.\n\n"
+const notice = "// Code generated from sop/target by \"go generate ./cmd/...\"; DO NOT EDIT.\n\n"
 
 const magefileHeader = "//go:build mage\n\n" + notice + `// Administration procedures for etcd clusters, and labs that test them.
 //
@@ -38,7 +38,7 @@ import (
 
 //mage:multiline
 
-// Each target is declared in sop/internal/target. The procedures are in sop/internal/procedure, in files
+// Each target is declared in sop/target. The procedures are in sop/procedure, in files
 // such as add_member.go. The code of the other targets is listed in cmd/cli/program.go.
 
 func init() {
@@ -70,7 +70,7 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: magegen REPOSITORY")
 	}
-	files, err := generate(os.Args[1])
+	files, err := generate()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func main() {
 }
 
 // generate returns the content of each file, by its path in the repository.
-func generate(root string) (map[string][]byte, error) {
+func generate() (map[string][]byte, error) {
 	all := command.Targets()
 	magefile, err1 := functions(magefileHeader, "Mage", all)
 	some := slices.DeleteFunc(slices.Clone(all), func(t command.Target) bool { return slices.Contains(notImportable, t.Name) })
@@ -91,14 +91,12 @@ func generate(root string) (map[string][]byte, error) {
 	}
 	importable, err2 := functions(importableHeader, "MageImported", some)
 	names, err3 := adviceNames(all)
-	additions, err4 := withNewFunctions(root, some)
 	return map[string][]byte{
-		additionsFile:                         additions,
-		"sop/internal/advice/target_names.go": names,
-		"magefile.go":                         magefile,
-		"cmd/targets/targets.go":              importable,
-		"docs/reference/commands.md":          []byte(manual.Reference(all)),
-	}, errors.Join(err1, err2, err3, err4)
+		"sop/advice/target_names.go": names,
+		"magefile.go":                magefile,
+		"cmd/targets/targets.go":     importable,
+		"docs/reference/commands.md": []byte(manual.Reference(all)),
+	}, errors.Join(err1, err2, err3)
 }
 
 // functions returns Go source with a Mage function for each target, which calls run of package cli.
@@ -128,33 +126,6 @@ func functions(header, run string, targets []command.Target) ([]byte, error) {
 		fmt.Fprintf(b, ") error {\nreturn cli.%s(%s)\n}\n", run, strings.Join(call, ", "))
 	}
 	return format.Source(b.Bytes())
-}
-
-const additionsFile = "cmd/internal/compat/goapi/testdata/additions.txt"
-
-// withNewFunctions returns the list of deliberate new exports, with the function of each target that is
-// neither released nor listed.
-func withNewFunctions(root string, targets []command.Target) ([]byte, error) {
-	path := filepath.Join(root, additionsFile)
-	additions, err := os.ReadFile(path)
-	files, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "*.txt"))
-	var known []byte
-	for _, file := range files {
-		content, readErr := os.ReadFile(file)
-		known = append(known, content...)
-		err = errors.Join(err, readErr)
-	}
-	for _, t := range targets {
-		label := "targets"
-		for word := range strings.SplitSeq(t.Name, ":") {
-			label += "." + exported(word)
-			if line := []byte(label + "\n"); !bytes.Contains(known, line) {
-				additions = append(additions, line...)
-				known = append(known, line...)
-			}
-		}
-	}
-	return additions, err
 }
 
 // adviceNames returns Go source with a constant for each target that advice can call.

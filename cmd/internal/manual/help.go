@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 )
 
 const width = 80 // of help in a terminal
@@ -90,7 +91,7 @@ func Topic(name string, targets []command.Target, called string) (string, error)
 	if i := slices.IndexFunc(all, func(s command.Safeguard) bool { return s.Name == name }); i >= 0 {
 		texts = append(texts, safeguardHelp(all[i]))
 	}
-	if id := strings.Trim(name, "[]"); slices.Contains(sop.DiagnosisIDs(), id) { // status prints it in brackets
+	if id := strings.Trim(name, "[]"); slices.Contains(diagnose.DiagnosisIDs(), id) { // status prints it in brackets
 		texts = append(texts, diagnosisHelp(id, called))
 	}
 	if len(texts) == 0 {
@@ -103,7 +104,7 @@ func Topic(name string, targets []command.Target, called string) (string, error)
 func withSimilarDiagnoses(err error, topic string) error {
 	words := slices.DeleteFunc(strings.Split(topic, "-"), func(word string) bool { return len(word) < 4 })
 	var similar []string
-	for _, id := range sop.DiagnosisIDs() {
+	for _, id := range diagnose.DiagnosisIDs() {
 		isInID := func(word string) bool { return slices.Contains(strings.Split(id, "-"), word) }
 		if slices.ContainsFunc(words, isInID) {
 			similar = append(similar, id)
@@ -147,15 +148,15 @@ func safeguardHelp(s command.Safeguard) string {
 }
 
 // severities says what each severity of a diagnosis means.
-var severities = map[sop.Severity]string{
-	sop.SeverityCritical: "the cluster does not serve, or data is at risk",
-	sop.SeverityError:    "a member or a client is broken, or cannot be checked",
-	sop.SeverityWarning:  "everything serves, but the data, the quorum or a client is at risk",
-	sop.SeverityInfo:     "nothing has to be done",
+var severities = map[advice.Severity]string{
+	advice.SeverityCritical: "the cluster does not serve, or data is at risk",
+	advice.SeverityError:    "a member or a client is broken, or cannot be checked",
+	advice.SeverityWarning:  "everything serves, but the data, the quorum or a client is at risk",
+	advice.SeverityInfo:     "nothing has to be done",
 }
 
 func diagnosisHelp(id, called string) string {
-	severity, meaning, _ := sop.DescribeDiagnosis(id)
+	severity, meaning, _ := diagnose.DescribeDiagnosis(id)
 	var h help
 	h.paragraph(fmt.Sprintf("Diagnosis %s: %s", id, meaning))
 	h.paragraph(fmt.Sprintf("Its usual severity is %s: %s.", severity, severities[severity]))

@@ -10,8 +10,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 )
 
 func TestEveryTargetHasValidExamples(t *testing.T) {
@@ -87,7 +87,7 @@ func TestHelpOfASafeguard(t *testing.T) {
 
 func TestHelpOfADiagnosis(t *testing.T) {
 	testenv.Slow(t)
-	for _, id := range sop.DiagnosisIDs() {
+	for _, id := range diagnose.DiagnosisIDs() {
 		text, err := Topic(id, command.Targets(), "etcdrill ")
 		require.NoError(t, err)
 		require.Contains(t, text, "Diagnosis "+id+": ")

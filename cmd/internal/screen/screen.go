@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 // refresh is the interval between two redraws.
@@ -26,7 +28,7 @@ type Screen struct {
 	steps  []placed        // of the plan, by Record.Step - 1
 	text   strings.Builder // the permanent output since the last update
 	// plain formats the first and last line of a run and its warnings, into said.
-	plain *sop.Terminal
+	plain *output.Terminal
 	said  strings.Builder
 }
 
@@ -38,7 +40,7 @@ type placed struct {
 // Start shows the preflight checks as running. The caller must call Close.
 func Start(c *Console, now func() time.Time) *Screen {
 	s := &Screen{console: c, now: now, stop: make(chan struct{})}
-	s.plain = sop.NewTerminal(&s.said, true, now().Location())
+	s.plain = output.NewTerminal(&s.said, true, now().Location())
 	s.preflight()
 	s.ticking.Go(func() {
 		tick := time.NewTicker(refresh)
@@ -74,14 +76,14 @@ func (s *Screen) endEarlierPlan() {
 }
 
 // Planned ends the preflight checks and lists the stages. It implements sop.PlanJournal.
-func (s *Screen) Planned(plan sop.Plan) {
+func (s *Screen) Planned(plan plan.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endEarlierPlan()
 	for i, p := range plan.Stages {
 		st := &stage{title: fmt.Sprintf("%d/%d %s", i+1, len(plan.Stages), p.Title)}
 		for _, ps := range p.Steps {
-			one := &step{host: ps.Host, subject: sop.Record{Title: ps.Title, Host: ps.Host}.Subject()}
+			one := &step{host: ps.Host, subject: journal.Record{Title: ps.Title, Host: ps.Host}.Subject()}
 			st.steps, s.steps = append(st.steps, one), append(s.steps, placed{one, st})
 		}
 		if len(st.steps) > 0 {
@@ -93,31 +95,31 @@ func (s *Screen) Planned(plan sop.Plan) {
 }
 
 // Append implements sop.Journal. If the terminal is gone, the error is sop.ErrInterrupted.
-func (s *Screen) Append(r sop.Record) error {
+func (s *Screen) Append(r journal.Record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case r.Routine:
 	case r.Note:
 		s.say(r, normal)
-	case r.State == sop.Warned:
+	case r.State == journal.Warned:
 		s.say(r, yellow)
 	case r.Step > 0 && r.Step <= len(s.steps):
 		s.follow(r, s.steps[r.Step-1])
-	case r.State == sop.Began:
+	case r.State == journal.Began:
 		s.endEarlierPlan()
 		s.waitFor("")
 		s.say(r, normal)
-	case r.State == sop.Waiting:
+	case r.State == journal.Waiting:
 		s.waitFor(r.Brief())
-	case r.State == sop.Finished:
+	case r.State == journal.Finished:
 		for len(s.stages) > 0 {
 			s.advance(s.stages[0].outcome())
 		}
 		s.say(r, green)
 	}
 	if err := s.draw(); err != nil {
-		return fmt.Errorf("%w: cannot write to the terminal: %w", sop.ErrInterrupted, err)
+		return fmt.Errorf("%w: cannot write to the terminal: %w", plan.ErrInterrupted, err)
 	}
 	return nil
 }
@@ -128,9 +130,9 @@ func (s *Screen) Close(err error) {
 	s.ticking.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, refusal := errors.AsType[*sop.Refusal](err)
+	_, refusal := errors.AsType[*plan.Refusal](err)
 	switch {
-	case sop.ExitStatus(err, false) == sop.ExitInterrupted:
+	case output.ExitStatus(err, false) == output.ExitInterrupted:
 		s.end(stopped)
 	case refusal:
 		s.end(refused)
@@ -141,14 +143,14 @@ func (s *Screen) Close(err error) {
 }
 
 // follow applies the record of a step, and prints the stages that it completes.
-func (s *Screen) follow(r sop.Record, p placed) {
+func (s *Screen) follow(r journal.Record, p placed) {
 	p.last, p.wait = r.State, ""
 	switch r.State {
-	case sop.Waiting:
+	case journal.Waiting:
 		p.wait = r.Brief()
-	case sop.Answered:
+	case journal.Answered:
 		p.answer = r.Brief()
-	case sop.Skipped:
+	case journal.Skipped:
 		p.stage.skipReason = cmp.Or(r.Detail, p.stage.skipReason)
 	}
 	s.waitFor("")
@@ -196,7 +198,7 @@ func (s *Screen) print(st *stage, as state) {
 }
 
 // say prints a record as a plain line.
-func (s *Screen) say(r sop.Record, c color) {
+func (s *Screen) say(r journal.Record, c color) {
 	s.said.Reset()
 	r.Stage = ""          // the list shows it
 	_ = s.plain.Append(r) // a strings.Builder does not fail

@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 // A run is a Screen on a window, with a clock that the test moves.
@@ -36,42 +37,42 @@ func (r *run) now() time.Time {
 	return time.Date(2026, 11, 23, 18, 49, int(r.seconds.Load()), 0, time.UTC)
 }
 
-func (r *run) record(step int, state sop.State, detail string) {
+func (r *run) record(step int, state journal.State, detail string) {
 	r.t.Helper()
-	require.NoError(r.t, r.Append(sop.Record{Time: r.now(), Procedure: "addMember h4", Step: step, State: state, Detail: detail}))
+	require.NoError(r.t, r.Append(journal.Record{Time: r.now(), Procedure: "addMember h4", Step: step, State: state, Detail: detail}))
 }
 
-func addMember() sop.Plan {
-	return sop.Plan{Stages: []sop.Stage{
-		{Title: "install", Steps: []sop.Step{{Title: "install etcd", Host: "h4"}}},
-		{Title: "add the learner", Steps: []sop.Step{{Title: "add as learner"}}},
-		{Title: "start", Steps: []sop.Step{{Title: "write ca.crt", Host: "h4"}, {Title: "write etcd.conf", Host: "h4"}, {Title: "start etcd", Host: "h4"}}},
-		{Title: "promote", Steps: []sop.Step{{Title: "promote to voter"}}},
+func addMember() plan.Plan {
+	return plan.Plan{Stages: []plan.Stage{
+		{Title: "install", Steps: []plan.Step{{Title: "install etcd", Host: "h4"}}},
+		{Title: "add the learner", Steps: []plan.Step{{Title: "add as learner"}}},
+		{Title: "start", Steps: []plan.Step{{Title: "write ca.crt", Host: "h4"}, {Title: "write etcd.conf", Host: "h4"}, {Title: "start etcd", Host: "h4"}}},
+		{Title: "promote", Steps: []plan.Step{{Title: "promote to voter"}}},
 	}}
 }
 
 // untilStart runs addMember up to the wait for the new member.
 func (r *run) untilStart() {
-	r.record(0, sop.Began, "cluster 1f, plan abc")
+	r.record(0, journal.Began, "cluster 1f, plan abc")
 	r.seconds.Add(1)
 	r.Planned(addMember())
-	r.record(1, sop.Skipped, "")
-	r.record(2, sop.Recorded, "")
-	r.record(2, sop.Answered, "member 2f")
+	r.record(1, journal.Skipped, "")
+	r.record(2, journal.Recorded, "")
+	r.record(2, journal.Answered, "member 2f")
 	r.seconds.Add(2)
-	r.record(2, sop.Done, "")
-	for _, state := range []sop.State{sop.Recorded, sop.Answered, sop.Done} { // a batch
+	r.record(2, journal.Done, "")
+	for _, state := range []journal.State{journal.Recorded, journal.Answered, journal.Done} { // a batch
 		r.record(3, state, "")
 		r.record(4, state, "")
 	}
-	r.record(5, sop.Recorded, "")
-	r.record(5, sop.Waiting, `no answer: rpc error: code = Unavailable desc = connection error: desc = "dial: connection refused"`)
+	r.record(5, journal.Recorded, "")
+	r.record(5, journal.Waiting, `no answer: rpc error: code = Unavailable desc = connection error: desc = "dial: connection refused"`)
 }
 
 func (r *run) finish() {
-	r.record(5, sop.Done, "")
-	r.record(6, sop.Done, "")
-	r.record(0, sop.Finished, "")
+	r.record(5, journal.Done, "")
+	r.record(6, journal.Done, "")
+	r.record(0, journal.Finished, "")
 	r.Close(nil)
 }
 
@@ -94,8 +95,8 @@ waiting  1m15s  3/4 start (step 3 of 3)
 pending         4/4 promote
 pending         final check
 `)
-	r.record(0, sop.Warned, "an even number of voters")
-	r.record(0, sop.Warned, "an even number of voters")
+	r.record(0, journal.Warned, "an even number of voters")
+	r.record(0, journal.Warned, "an even number of voters")
 	fmt.Fprintln(r.console, "checking 200 hosts")
 	r.finish()
 	w.shows(beforeStart + `18:50:18 UTC warning: an even number of voters
@@ -112,16 +113,16 @@ func TestEachPartOfARunbookHasItsOwnList(t *testing.T) {
 	w := newWindow(t, 80, 24)
 	r := start(w)
 	part := func(title string) {
-		r.Planned(sop.Plan{Stages: []sop.Stage{{Title: title, Steps: []sop.Step{{Title: title}}}}})
-		r.record(1, sop.Recorded, "")
+		r.Planned(plan.Plan{Stages: []plan.Stage{{Title: title, Steps: []plan.Step{{Title: title}}}}})
+		r.record(1, journal.Recorded, "")
 	}
-	r.record(0, sop.Finished, "nothing to do") // a built-in procedure
+	r.record(0, journal.Finished, "nothing to do") // a built-in procedure
 	part("silence")
-	r.record(1, sop.Done, "")
+	r.record(1, journal.Done, "")
 	part("patch")
 	part("unsilence")
-	r.record(1, sop.Done, "")
-	r.record(0, sop.Finished, "")
+	r.record(1, journal.Done, "")
+	r.record(0, journal.Finished, "")
 	r.Close(nil)
 	for _, line := range []string{`done\S* .*1/1 silence`, `failed\S* .*1/1 patch`, `done\S* .*1/1 unsilence`} {
 		require.Eventually(t, func() bool { return regexp.MustCompile("(?i)" + line).MatchString(w.output()) },
@@ -130,7 +131,7 @@ func TestEachPartOfARunbookHasItsOwnList(t *testing.T) {
 }
 
 func TestRunThatStopsShowsWhere(t *testing.T) {
-	for state, err := range map[string]error{"stopped": context.Canceled, "REFUSED": &sop.Refusal{}, "FAILED ": errors.New("timeout")} {
+	for state, err := range map[string]error{"stopped": context.Canceled, "REFUSED": &plan.Refusal{}, "FAILED ": errors.New("timeout")} {
 		w := newWindow(t, 80, 24)
 		r := start(w)
 		r.untilStart()
@@ -181,10 +182,10 @@ func TestPromptIsNotOverwritten(t *testing.T) {
 	w.await("preflight checks")
 	agreed := make(chan error)
 	go func() {
-		agreed <- sop.Agreement{In: w.tty, Out: r.console}.Ask(t.Context(), sop.Consent{Verb: "delete", Code: "1f"})
+		agreed <- plan.Agreement{In: w.tty, Out: r.console}.Ask(t.Context(), plan.Consent{Verb: "delete", Code: "1f"})
 	}()
 	w.await("1f:")
-	r.record(0, sop.Waiting, "the lock") // causes a redraw
+	r.record(0, journal.Waiting, "the lock") // causes a redraw
 	w.press("1f\n")
 	require.NoError(t, <-agreed)
 	w.await("1f: 1f")
@@ -199,7 +200,7 @@ func TestNoColorAndNoForeignEscapes(t *testing.T) {
 	t.Setenv("NO_COLOR", "1")
 	r := start(w)
 	r.untilStart()
-	r.record(5, sop.Waiting, "\x1b[31mred")
+	r.record(5, journal.Waiting, "\x1b[31mred")
 	w.await(`waiting: \x1b[31mred`)
 	r.finish()
 	w.await("addMember h4: done")
@@ -221,5 +222,5 @@ func TestClosedTerminalStopsTheRun(t *testing.T) {
 	r := start(w)
 	defer r.Close(nil)
 	require.NoError(t, w.tty.Close())
-	require.ErrorIs(t, r.Append(sop.Record{State: sop.Began}), sop.ErrInterrupted)
+	require.ErrorIs(t, r.Append(journal.Record{State: journal.Began}), plan.ErrInterrupted)
 }

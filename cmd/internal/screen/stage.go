@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 // A state is the first column of the list.
@@ -38,11 +39,11 @@ type stage struct {
 
 type step struct {
 	host, subject string
-	last          sop.State // of its latest record; empty before the first
+	last          journal.State // of its latest record; empty before the first
 	wait, answer  string
 }
 
-func (s *step) finished() bool { return s.last == sop.Done || s.last == sop.Skipped }
+func (s *step) finished() bool { return s.last == journal.Done || s.last == journal.Skipped }
 
 // finished reports whether the stage has steps, and all of them are finished.
 func (s *stage) finished() bool { return len(s.steps) > 0 && len(s.open()) == 0 }
@@ -51,7 +52,7 @@ func (s *stage) open() []*step { return slices.DeleteFunc(slices.Clone(s.steps),
 
 // outcome is the state of a stage that has ended well.
 func (s *stage) outcome() state {
-	if len(s.steps) > 0 && !slices.ContainsFunc(s.steps, func(s *step) bool { return s.last != sop.Skipped }) {
+	if len(s.steps) > 0 && !slices.ContainsFunc(s.steps, func(s *step) bool { return s.last != journal.Skipped }) {
 		return skipped
 	}
 	return done
@@ -118,7 +119,7 @@ func (l layout) final(s *stage, st state) []string {
 	}
 	lines := l.heading(s, st, title)
 	for _, step := range s.steps {
-		if step.last == sop.Done && step.answer != "" {
+		if step.last == journal.Done && step.answer != "" {
 			lines = append(lines, l.detail(faint, step.subject+": "+step.answer)...)
 		}
 	}
@@ -184,7 +185,7 @@ func elapsed(d time.Duration) string {
 // width characters, between words where possible.
 func fold(text string, width int) []string {
 	var lines []string
-	text = strings.ReplaceAll(sop.Plain(strings.TrimRight(text, "\n"), false), "\t", " ")
+	text = strings.ReplaceAll(textfmt.Plain(strings.TrimRight(text, "\n"), false), "\t", " ")
 	for line := range strings.SplitSeq(text, "\n") {
 		rest := []rune(line)
 		for len(rest) > width {

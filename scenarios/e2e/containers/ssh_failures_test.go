@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 // TestFailures injects failures of hosts, connections and the etcdrill process in the
@@ -194,7 +194,7 @@ func (o *operation) runs(t *testing.T) []string {
 }
 
 // records returns the journal records that the process has written so far.
-func (o *operation) records(t *testing.T) []sop.Record {
+func (o *operation) records(t *testing.T) []journal.Record {
 	t.Helper()
 	for _, path := range o.runs(t) {
 		if slices.Contains(o.earlier, path) {
@@ -203,17 +203,17 @@ func (o *operation) records(t *testing.T) []sop.Record {
 		f, err := os.Open(path)
 		require.NoError(t, err)
 		defer f.Close()
-		records, _ := sop.ReadJournal(f) // the last line may be incomplete
+		records, _ := journal.ReadJournal(f) // the last line may be incomplete
 		return records
 	}
 	return nil
 }
 
 // await waits until the process has recorded a step in the given state.
-func (o *operation) await(t *testing.T, state sop.State, title string) {
+func (o *operation) await(t *testing.T, state journal.State, title string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		return slices.ContainsFunc(o.records(t), func(r sop.Record) bool { return r.State == state && r.Title == title })
+		return slices.ContainsFunc(o.records(t), func(r journal.Record) bool { return r.State == state && r.Title == title })
 	}, 3*time.Minute, 10*time.Millisecond, "%s of %q", state, title)
 }
 
@@ -429,7 +429,7 @@ func diskFull(t *testing.T, s *site) {
 // ctrlC sends SIGINT once the new member is a learner. The next part resumes this addMember.
 func ctrlC(t *testing.T, s *site) {
 	o := s.begin(t, "addMember", s.host(h13))
-	o.await(t, sop.Recorded, "write server.key")
+	o.await(t, journal.Recorded, "write server.key")
 	require.NoError(t, o.cmd.Process.Signal(syscall.SIGINT))
 	status, said := o.end(t)
 	require.Equal(t, 130, status)
@@ -438,7 +438,7 @@ func ctrlC(t *testing.T, s *site) {
 		require.Contains(t, said, w)
 	}
 	records := o.records(t)
-	last := slices.IndexFunc(records, func(r sop.Record) bool { return r.State == sop.Recorded && r.Title == "start etcd" })
+	last := slices.IndexFunc(records, func(r journal.Record) bool { return r.State == journal.Recorded && r.Title == "start etcd" })
 	require.Negative(t, last, "it went on to the start")
 	require.ElementsMatch(t, append(s.of(h10, h11, h12, h14), s.host(h13)+" pending"), s.members(t))
 	s.write(t)
@@ -449,9 +449,9 @@ func ctrlC(t *testing.T, s *site) {
 // run completes.
 func rebootBeforePromotion(t *testing.T, s *site) {
 	o := s.begin(t, "addMember", s.host(h13))
-	o.await(t, sop.Done, "start etcd")
+	o.await(t, journal.Done, "start etcd")
 	require.NoError(t, o.cmd.Process.Signal(syscall.SIGSTOP))
-	require.False(t, slices.ContainsFunc(o.records(t), func(r sop.Record) bool { return r.State == sop.Recorded && r.Title == "promote to voter" }), "it was held in time")
+	require.False(t, slices.ContainsFunc(o.records(t), func(r journal.Record) bool { return r.State == journal.Recorded && r.Title == "promote to voter" }), "it was held in time")
 	require.NoError(t, s.machine(t, h13).Reboot(s.ctx))
 	require.NoError(t, o.cmd.Process.Signal(syscall.SIGCONT))
 	status, said := o.end(t)

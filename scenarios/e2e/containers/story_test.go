@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/story"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/story"
 )
 
 var stories = flag.Bool("stories", false, "tell the end-to-end stories too, which take minutes each")
@@ -40,7 +40,7 @@ func tell(t *testing.T, tale story.Tale) {
 		t.Skipf("NOT TESTED: %v", err)
 	}
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Zero(t, sum.LostWrites)
 	require.Positive(t, sum.AckedWrites)
 	d := sum.Database
@@ -57,11 +57,11 @@ func tell(t *testing.T, tale story.Tale) {
 		require.Positive(t, p.AckedRows, p.Name)
 		require.Positive(t, p.MaxWriteGapMS, p.Name)
 	}
-	checks := map[string]scenarios.Verdict{}
+	checks := map[string]result.Verdict{}
 	for _, c := range sum.Checks {
 		checks[c.Checker] = c.Verdict
 	}
 	for _, name := range []string{"no-acked-row-lost", "same-primary", "one-vip-holder", "vip-on-primary", "no-acked-write-lost", "membership-agrees"} {
-		require.Equal(t, scenarios.Pass, checks[name], "%s was looked at", name)
+		require.Equal(t, result.Pass, checks[name], "%s was looked at", name)
 	}
 }

@@ -8,11 +8,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -59,5 +59,5 @@ func TestLostRootPasswordIsReplaced(t *testing.T) {
 	o = as("new-secret", "clientEnv", "-install")
 	require.Zero(t, o.Status, o.Stderr)
 	o = as("new-secret", "status", "-check", "-sudo")
-	require.Equal(t, sop.ExitOK, o.Status, o.Stdout)
+	require.Equal(t, output.ExitOK, o.Status, o.Stdout)
 }

@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 // The oracle of the mistakes knows the edit, and reads etcd's log and the JSON of status.
@@ -66,7 +67,7 @@ var (
 )
 
 // otherCause returns an error for the first diagnosis that states a cause which the edit is not.
-func otherCause(about subject, diagnoses []sop.Diagnosis) error {
+func otherCause(about subject, diagnoses []report.Diagnosis) error {
 	possible := regexp.MustCompile(`^(` + symptoms + `|` + string(about) + `)$`)
 	for _, d := range diagnoses {
 		switch {
@@ -82,7 +83,7 @@ func otherCause(about subject, diagnoses []sop.Diagnosis) error {
 
 // explanation says how the diagnoses that need action account for the edits, or returns "". Notes do not
 // count, because they name the same files for other reasons.
-func explanation(edits []edit, log string, diagnoses []sop.Diagnosis) string {
+func explanation(edits []edit, log string, diagnoses []report.Diagnosis) string {
 	var text string
 	for _, d := range diagnoses {
 		if d.NeedsAction() {
@@ -145,22 +146,22 @@ func TestOracleOfMistakes(t *testing.T) {
 		"the name is not found":                                   false,
 		"dial tcp 10.10.10.11:2380: connect: connection refused":  false,
 	} {
-		require.Equal(t, isExplained, explanation(edits, log, []sop.Diagnosis{{Message: message}}) != "", message)
+		require.Equal(t, isExplained, explanation(edits, log, []report.Diagnosis{{Message: message}}) != "", message)
 	}
-	require.NotEmpty(t, explanation(edits, log, []sop.Diagnosis{{Cause: "The cause is not known.", CauseUnknown: true}}))
-	require.Empty(t, explanation(edits, log, []sop.Diagnosis{{Message: "/etc/etcd.env", Severity: sop.SeverityInfo}}))
+	require.NotEmpty(t, explanation(edits, log, []report.Diagnosis{{Cause: "The cause is not known.", CauseUnknown: true}}))
+	require.Empty(t, explanation(edits, log, []report.Diagnosis{{Message: "/etc/etcd.env", Severity: advice.SeverityInfo}}))
 
 	for _, c := range []struct {
-		sop.Diagnosis
+		report.Diagnosis
 		isWrong bool
 	}{
-		{sop.Diagnosis{ID: "tls-file-missing"}, false},
-		{sop.Diagnosis{ID: "member-crash-loop"}, false},
-		{sop.Diagnosis{ID: "member-slow", Cause: "The cause is not known.", CauseUnknown: true}, false},
-		{sop.Diagnosis{ID: "peer-url-wrong"}, true},
-		{sop.Diagnosis{ID: "member-wiped"}, true},
-		{sop.Diagnosis{ID: "quorum-lost", Manual: "Restore the connections."}, true},
+		{report.Diagnosis{ID: "tls-file-missing"}, false},
+		{report.Diagnosis{ID: "member-crash-loop"}, false},
+		{report.Diagnosis{ID: "member-slow", Cause: "The cause is not known.", CauseUnknown: true}, false},
+		{report.Diagnosis{ID: "peer-url-wrong"}, true},
+		{report.Diagnosis{ID: "member-wiped"}, true},
+		{report.Diagnosis{ID: "quorum-lost", Manual: "Restore the connections."}, true},
 	} {
-		require.Equal(t, c.isWrong, otherCause(subjectOf("ETCD_CERT_FILE"), []sop.Diagnosis{c.Diagnosis}) != nil, c.ID)
+		require.Equal(t, c.isWrong, otherCause(subjectOf("ETCD_CERT_FILE"), []report.Diagnosis{c.Diagnosis}) != nil, c.ID)
 	}
 }

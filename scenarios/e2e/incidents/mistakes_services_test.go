@@ -18,10 +18,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -69,7 +70,7 @@ var blamesOthers = regexp.MustCompile(`(?i)password|login|firewall|no quorum`)
 
 // judge is the oracle. Only the cause, the evidence and the advice count as naming something, because the
 // message of a client names its file in any case.
-func (e serviceEdit) judge(diagnoses []sop.Diagnosis) error {
+func (e serviceEdit) judge(diagnoses []report.Diagnosis) error {
 	var all, explained string
 	for _, d := range diagnoses {
 		if d.NeedsAction() {
@@ -210,16 +211,16 @@ func TestOracleOfServiceMistakes(t *testing.T) {
 	wrongCA := serviceEdit{named: clientCA}
 	for _, c := range []struct {
 		edit    serviceEdit
-		said    sop.Diagnosis
+		said    report.Diagnosis
 		verdict string
 	}{
-		{wrongCA, sop.Diagnosis{Manual: "Check " + clientCA}, ""},
-		{wrongCA, sop.Diagnosis{Manual: "Check " + clientCA, Severity: sop.SeverityInfo}, "passes"},
-		{wrongCA, sop.Diagnosis{Manual: "Check " + clientCA + ", the user or the password"}, "another cause"},
-		{wrongCA, sop.Diagnosis{Message: "Patroni is rejected"}, "does not name"},
-		{serviceEdit{}, sop.Diagnosis{Message: "Patroni is rejected"}, "false alarm"},
+		{wrongCA, report.Diagnosis{Manual: "Check " + clientCA}, ""},
+		{wrongCA, report.Diagnosis{Manual: "Check " + clientCA, Severity: advice.SeverityInfo}, "passes"},
+		{wrongCA, report.Diagnosis{Manual: "Check " + clientCA + ", the user or the password"}, "another cause"},
+		{wrongCA, report.Diagnosis{Message: "Patroni is rejected"}, "does not name"},
+		{serviceEdit{}, report.Diagnosis{Message: "Patroni is rejected"}, "false alarm"},
 	} {
-		if err := c.edit.judge([]sop.Diagnosis{c.said}); c.verdict == "" {
+		if err := c.edit.judge([]report.Diagnosis{c.said}); c.verdict == "" {
 			require.NoError(t, err)
 		} else {
 			require.ErrorContains(t, err, c.verdict)

@@ -19,12 +19,13 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -70,8 +71,8 @@ type mistake struct {
 	restarts  bool     // the person restarts etcd there
 	procedure string   // what the person runs then; empty for the advice of status
 
-	report        sop.Report // the first after the mistake
-	isNotEnforced bool       // etcd has started although it may not open a file
+	report        report.Report // the first after the mistake
+	isNotEnforced bool          // etcd has started although it may not open a file
 }
 
 func (m *mistake) String() string {
@@ -175,7 +176,7 @@ func (m *mistake) respond(serving int) (err error) {
 	var last rig.Outcome
 	if m.procedure == "" {
 		last, err = m.followAdvice()
-	} else if last = m.etcdrill(nil, strings.Fields(m.procedure)...); last.Status != sop.ExitOK && m.edits[0].subject == harmless {
+	} else if last = m.etcdrill(nil, strings.Fields(m.procedure)...); last.Status != output.ExitOK && m.edits[0].subject == harmless {
 		err = errors.New("a harmless edit stops the procedure")
 	}
 	var after int
@@ -216,9 +217,9 @@ func (m *mistake) followAdvice() (last rig.Outcome, err error) {
 					last, err = m.AttendShell(m.t.Context(), m.Dir.Path("shell"), spec, nil)
 					require.NoError(m.t, err)
 				}
-				if hasActed = true; last.Status != sop.ExitOK && d.Manual == "" {
+				if hasActed = true; last.Status != output.ExitOK && d.Manual == "" {
 					return last, fmt.Errorf("the remedy of %s fails: %s", d.ID, line)
-				} else if last.Status != sop.ExitOK {
+				} else if last.Status != output.ExitOK {
 					return last, nil
 				}
 			}
@@ -229,10 +230,10 @@ func (m *mistake) followAdvice() (last rig.Outcome, err error) {
 	}
 }
 
-func (m *mistake) status() (report sop.Report) {
+func (m *mistake) status() (report report.Report) {
 	o := m.etcdrill(nil, "status", "-sudo", "-json", "-check")
 	require.NoError(m.t, json.Unmarshal([]byte(o.Stdout), &report), o.Stderr)
-	require.Equal(m.t, report.NeedsAction(), o.Status != sop.ExitOK, "the exit status of status -check")
+	require.Equal(m.t, report.NeedsAction(), o.Status != output.ExitOK, "the exit status of status -check")
 	return report
 }
 

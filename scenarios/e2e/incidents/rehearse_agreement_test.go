@@ -22,13 +22,17 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/rehearse"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 var (
@@ -83,7 +87,7 @@ func (s *simulation) compareRehearsal(args []string, counts *rehearsalCounts) {
 	s.t.Logf("rehearsal: %s, %+v\nreal run: %+v", sum.Verdict, predicted, actual)
 	plansDiffer := slices.ContainsFunc(sum.Blamed, func(f result.Finding) bool { return f.Checker == rehearse.PlanCheck })
 	switch {
-	case !plansDiffer && predicted == actual && (sum.Verdict == result.Pass) == (actual.status == sop.ExitOK):
+	case !plansDiffer && predicted == actual && (sum.Verdict == result.Pass) == (actual.status == output.ExitOK):
 		if counts.agreed.Add(1); actual.steps != "" {
 			counts.changed.Add(1)
 		}
@@ -130,11 +134,11 @@ func TestRehearsalsMustCompareSomething(t *testing.T) {
 }
 
 func TestRehearsalsCompareTheStopOfAServingMember(t *testing.T) {
-	stop := sop.Record{Procedure: "repairMember a", State: sop.Recorded, StepID: sop.StepStop, Host: "a"}
-	remove := sop.Record{State: sop.Recorded, StepID: sop.StepRemoveMember, ActKind: sop.ActRemoveMember, ActHost: "a"}
-	require.NotEmpty(t, changesOf([]sop.Record{stop}, []string{"a"}))
-	require.Empty(t, changesOf([]sop.Record{stop}, nil))
-	require.Equal(t, changesOf([]sop.Record{remove}, nil), changesOf([]sop.Record{remove, stop}, []string{"a"}))
+	stop := journal.Record{Procedure: "repairMember a", State: journal.Recorded, StepID: plan.StepStop, Host: "a"}
+	remove := journal.Record{State: journal.Recorded, StepID: plan.StepRemoveMember, ActKind: plan.ActRemoveMember, ActHost: "a"}
+	require.NotEmpty(t, changesOf([]journal.Record{stop}, []string{"a"}))
+	require.Empty(t, changesOf([]journal.Record{stop}, nil))
+	require.Equal(t, changesOf([]journal.Record{remove}, nil), changesOf([]journal.Record{remove, stop}, []string{"a"}))
 }
 
 // simulationAfter returns a lab in the state that an incident leaves.
@@ -178,7 +182,7 @@ func (s *simulation) randomCommand(r *rand.Rand) []string {
 	}
 	due, err := judge.NeedingAction(s.etcdrill(nil, "status", "-json", "-sudo"))
 	require.NoError(s.t, err)
-	for _, d := range rehearse.Actionable(sop.Report{Diagnoses: due}) {
+	for _, d := range rehearse.Actionable(report.Report{Diagnoses: due}) {
 		if len(d.Remedy) > 0 {
 			if args := rehearse.RemedyWords(d.Remedy[0]); args != nil && scenario.ProcedureOf(args[0]).Steps != nil {
 				return args
@@ -217,7 +221,7 @@ func (s *simulation) productionState() map[string]string {
 				return err
 			}
 			for _, kv := range r.Kvs {
-				if !strings.HasPrefix(string(kv.Key), sop.LockKey) {
+				if !strings.HasPrefix(string(kv.Key), view.LockKey) {
 					state[h+" key "+string(kv.Key)] = fmt.Sprint(kv.ModRevision)
 				}
 			}
@@ -231,7 +235,7 @@ func (s *simulation) productionState() map[string]string {
 	for _, root := range []string{s.Rig.Inventory(), s.Rig.State(), string(s.Rig.PKI())} {
 		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // it may be missing
 			content, _ := os.ReadFile(path) // a directory has none
-			state[path] = sop.Digest(string(content))
+			state[path] = plan.Digest(string(content))
 			return nil
 		})
 	}
@@ -257,17 +261,17 @@ type runResult struct {
 }
 
 // changesOf lists the steps that made a change. serving are the hosts that served before the run.
-func changesOf(journal []sop.Record, serving []string) string {
+func changesOf(log []journal.Record, serving []string) string {
 	var steps, removed []string
-	for _, r := range journal {
-		if r.ActKind == sop.ActRemoveMember {
+	for _, r := range log {
+		if r.ActKind == plan.ActRemoveMember {
 			removed = append(removed, r.ActHost)
 		}
 		mayExitFirst := slices.Contains(removed, r.Host) || !slices.Contains(serving, r.Host)
-		if r.StepID == sop.StepStop && mayExitFirst && !strings.HasPrefix(r.Procedure, "stopMember ") {
+		if r.StepID == plan.StepStop && mayExitFirst && !strings.HasPrefix(r.Procedure, "stopMember ") {
 			continue
 		}
-		if r.State == sop.Recorded && (r.StepID != sop.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see rehearse.openSteps
+		if r.State == journal.Recorded && (r.StepID != plan.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see rehearse.openSteps
 			steps = append(steps, strings.TrimSpace(string(r.StepID)+" "+r.Host))
 		}
 	}
@@ -288,9 +292,9 @@ func predictionOf(sum result.Summary, serving []string) runResult {
 	if sum.Twin == "" {
 		return runResult{status: main.Status, safeguard: sum.Refused}
 	}
-	journal, _ := result.ReadJournal(result.Dir(sum.Dir).Path(result.JournalFile)) // without it, no step agrees
-	journal = slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })
-	return resultOf(rig.Outcome{Status: main.Status, Journal: journal}, serving)
+	log, _ := result.ReadJournal(result.Dir(sum.Dir).Path(result.JournalFile)) // without it, no step agrees
+	log = slices.DeleteFunc(log, func(r journal.Record) bool { return r.Time.Before(main.Began) })
+	return resultOf(rig.Outcome{Status: main.Status, Journal: log}, serving)
 }
 
 // The rehearsal of a remedy measures what it loses, and does not repair production.

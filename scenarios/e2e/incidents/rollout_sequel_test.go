@@ -13,11 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 // A sequel is what the user does after a rollout was killed. Then status is followed.
@@ -58,7 +60,7 @@ func (w *rollout) interrupt() {
 	}
 	last := o.Journal[len(o.Journal)-1]
 	w.t.Logf("killed at %q on %s", last.Title, last.Host)
-	isComplete := slices.ContainsFunc(o.Journal, func(r sop.Record) bool { return r.StepID == sop.StepFinishRollout })
+	isComplete := slices.ContainsFunc(o.Journal, func(r journal.Record) bool { return r.StepID == plan.StepFinishRollout })
 	switch {
 	case w.sequel == reverted && !isComplete: // a complete change stays when its variable is removed
 		w.abandoned, w.wanted = w.wanted, wanted{}
@@ -142,7 +144,7 @@ func (w *rollout) tomorrow(run rig.Outcome, written keySet) {
 	}
 	w.requireServing("after the reboot", written)
 
-	if slices.ContainsFunc(w.status().Diagnoses, func(d sop.Diagnosis) bool { return namedDanger.MatchString(d.Message) }) {
+	if slices.ContainsFunc(w.status().Diagnoses, func(d report.Diagnosis) bool { return namedDanger.MatchString(d.Message) }) {
 		isRollout := len(run.Journal) > 0 && strings.Contains(run.Journal[0].Procedure, "-settings")
 		require.True(w.t, !isRollout || namedDanger.MatchString(run.Stdout+run.Stderr), "only status names the danger")
 		w.t.Log("the playbook is not run: its danger was named")

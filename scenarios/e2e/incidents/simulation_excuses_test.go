@@ -8,8 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -27,23 +29,23 @@ type failedRemedy struct {
 }
 
 // lastStep returns the last record of a step.
-func lastStep(journal []sop.Record) sop.Record {
-	for _, r := range slices.Backward(journal) {
+func lastStep(log []journal.Record) journal.Record {
+	for _, r := range slices.Backward(log) {
 		if r.StepID != "" {
 			return r
 		}
 	}
-	return sop.Record{}
+	return journal.Record{}
 }
 
 // excusedBy reports whether an incident justifies the failure.
 func (f failedRemedy) excusedBy(in incident.Incident) bool {
 	switch f.Status {
-	case sop.ExitFailed: // the start has revealed a fault that nothing showed before
-		atStart := slices.Contains([]sop.StepID{sop.StepStart, sop.StepWaitMember}, lastStep(f.Journal).StepID)
-		timedOut := f.Ended.Sub(f.Began) >= sop.StandardDeadlines()[sop.Starting]
+	case output.ExitFailed: // the start has revealed a fault that nothing showed before
+		atStart := slices.Contains([]plan.StepID{plan.StepStart, plan.StepWaitMember}, lastStep(f.Journal).StepID)
+		timedOut := f.Ended.Sub(f.Began) >= plan.StandardDeadlines()[plan.Starting]
 		return f.target == "startMember" && atStart && !timedOut && slices.ContainsFunc(f.exited, in.MayCrash)
-	case sop.ExitRefused: // wiped members have founded a cluster since status ran
+	case output.ExitRefused: // wiped members have founded a cluster since status ran
 		aboutServingCluster := []string{"second-cluster", "living-quorum", "remembered-cluster", "inventory-agrees", "last-copy"}
 		return slices.Contains(aboutServingCluster, refusedBy(f.Journal)) && in.New && slices.ContainsFunc(f.beganServing, in.Wipes)
 	}
@@ -51,9 +53,9 @@ func (f failedRemedy) excusedBy(in incident.Incident) bool {
 }
 
 // refusedBy returns the safeguard that refused a run, or "".
-func refusedBy(journal []sop.Record) string {
-	if i := slices.IndexFunc(journal, func(r sop.Record) bool { return r.State == sop.Refused }); i >= 0 {
-		return journal[i].Safeguard
+func refusedBy(log []journal.Record) string {
+	if i := slices.IndexFunc(log, func(r journal.Record) bool { return r.State == journal.Refused }); i >= 0 {
+		return log[i].Safeguard
 	}
 	return ""
 }
@@ -66,7 +68,7 @@ func (s *simulation) observeFailure(args []string, o rig.Outcome) failedRemedy {
 			f.beganServing = append(f.beganServing, n)
 		}
 		named := len(args) > 1 && slices.Contains(strings.Split(args[1], ","), s.Rig.ListedAs(h))
-		if o.Status == sop.ExitFailed && named && !s.crashed[h] && s.until(3*time.Second, func() bool { return s.pid(h) == 0 }) {
+		if o.Status == output.ExitFailed && named && !s.crashed[h] && s.until(3*time.Second, func() bool { return s.pid(h) == 0 }) {
 			f.exited, s.crashed[h] = append(f.exited, n), true
 		}
 	}
@@ -78,16 +80,16 @@ func (s *simulation) observeFailure(args []string, o rig.Outcome) failedRemedy {
 func (s *simulation) lacksPackage(o rig.Outcome) (host string, found bool) {
 	spare, step := s.hosts[len(s.hosts)-1], lastStep(o.Journal)
 	isBare := s.Rig.Layout != nil && !s.Rig.Layout.Packaged && !s.installed
-	return spare, o.Status == sop.ExitFailed && step.StepID == sop.StepInstallEtcd && s.Rig.Address(step.Host) == spare && isBare
+	return spare, o.Status == output.ExitFailed && step.StepID == plan.StepInstallEtcd && s.Rig.Address(step.Host) == spare && isBare
 }
 
 func TestFailedRemedyNeedsAReasonInTheIncident(t *testing.T) {
 	in, err := incident.Parse("3 env new; rot-wal 0; stop 0 1; reinstall 2")
 	require.NoError(t, err)
 	crash := failedRemedy{target: "startMember", exited: []int{0},
-		Outcome: rig.Outcome{Status: sop.ExitFailed, Journal: []sop.Record{{StepID: sop.StepWaitMember}, {State: sop.Failed}}}}
+		Outcome: rig.Outcome{Status: output.ExitFailed, Journal: []journal.Record{{StepID: plan.StepWaitMember}, {State: journal.Failed}}}}
 	race := failedRemedy{target: "restore", beganServing: []int{2},
-		Outcome: rig.Outcome{Status: sop.ExitRefused, Journal: []sop.Record{{State: sop.Refused, Safeguard: "living-quorum"}}}}
+		Outcome: rig.Outcome{Status: output.ExitRefused, Journal: []journal.Record{{State: journal.Refused, Safeguard: "living-quorum"}}}}
 	require.True(t, crash.excusedBy(in))
 	require.True(t, race.excusedBy(in))
 
@@ -97,9 +99,9 @@ func TestFailedRemedyNeedsAReasonInTheIncident(t *testing.T) {
 	}
 	rejects("no member has exited", crash, func(f *failedRemedy) { f.exited = nil })
 	rejects("an intact member has exited", crash, func(f *failedRemedy) { f.exited = []int{1} })
-	rejects("another step has failed", crash, func(f *failedRemedy) { f.Journal = []sop.Record{{StepID: sop.StepStop}} })
+	rejects("another step has failed", crash, func(f *failedRemedy) { f.Journal = []journal.Record{{StepID: plan.StepStop}} })
 	rejects("it has timed out", crash, func(f *failedRemedy) { f.Ended = f.Began.Add(time.Hour) })
 	rejects("another procedure", crash, func(f *failedRemedy) { f.target = "addMember" })
 	rejects("an intact member serves", race, func(f *failedRemedy) { f.beganServing = []int{1} })
-	rejects("another safeguard", race, func(f *failedRemedy) { f.Journal = []sop.Record{{State: sop.Refused, Safeguard: "disk"}} })
+	rejects("another safeguard", race, func(f *failedRemedy) { f.Journal = []journal.Record{{State: journal.Refused, Safeguard: "disk"}} })
 }

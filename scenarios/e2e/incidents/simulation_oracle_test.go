@@ -19,11 +19,11 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 // The oracle of the simulation asks etcd and reads its files, and asks package sop nothing.
@@ -209,7 +209,7 @@ func (s *simulation) backedUp() keySet {
 
 // announce notes which writes a remedy says that it loses: those on the hosts that it names, and
 // those out of sight. Its first choice loses what it does not keep.
-func (s *simulation) announce(d sop.Diagnosis) {
+func (s *simulation) announce(d report.Diagnosis) {
 	var kept keySet
 	switch {
 	case len(d.Choices) > 0:
@@ -226,7 +226,7 @@ func (s *simulation) announce(d sop.Diagnosis) {
 
 // keptBy returns the writes on the hosts that a choice names, or else those in the snapshot that it
 // restores, or else those of the serving members.
-func (s *simulation) keptBy(c sop.Choice) keySet {
+func (s *simulation) keptBy(c report.Choice) keySet {
 	named := slices.DeleteFunc(slices.Clone(s.hosts), func(h string) bool { return !strings.Contains(c.Keeps, s.Rig.ListedAs(h)) })
 	if len(named) > 0 {
 		return s.existing(named)

@@ -15,14 +15,17 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -135,7 +138,7 @@ func simulate(t *testing.T, in incident.Incident) (err error) {
 	}
 	s.write()
 	if err = s.followStatus(); err != nil {
-		if lab, failed := scenarios.OpenRunningLab(t.Context(), scenarios.RunningLabSpec{Inventory: s.Rig.Inventory(), Group: s.Rig.Group}); failed == nil {
+		if lab, failed := interactive.OpenRunningLab(t.Context(), interactive.RunningLabSpec{Inventory: s.Rig.Inventory(), Group: s.Rig.Group}); failed == nil {
 			require.NoError(t, lab.Logs(t.Context(), "", 4, t.Output()))
 		}
 	}
@@ -211,14 +214,14 @@ func (s *simulation) followStatus() error {
 		for _, d := range due {
 			s.t.Logf("  %s: %s | %s", d.ID, d.Message, d.Manual)
 		}
-		critical := slices.IndexFunc(due, func(d sop.Diagnosis) bool { return d.Severity == sop.SeverityCritical })
+		critical := slices.IndexFunc(due, func(d report.Diagnosis) bool { return d.Severity == advice.SeverityCritical })
 		after, kept := s.unsound(), s.existing(s.inventoryHosts())
 		switch lost := owed.without(kept).without(s.givenUp); {
-		case o.Status == sop.ExitOK && before != nil && after != nil:
+		case o.Status == output.ExitOK && before != nil && after != nil:
 			return fmt.Errorf("status -check passes, but %w", after)
-		case o.Status == sop.ExitOK && len(lost) > 0:
+		case o.Status == output.ExitOK && len(lost) > 0:
 			return fmt.Errorf("the advice lost %d acknowledged writes unannounced", len(lost))
-		case o.Status == sop.ExitOK:
+		case o.Status == output.ExitOK:
 			return nil
 		case before == nil && after == nil && !s.cut && len(s.confirmed.without(kept)) == 0 && critical >= 0:
 			return fmt.Errorf("the cluster is healthy, but status reports %s", due[critical].ID)
@@ -241,7 +244,7 @@ func (s *simulation) followStatus() error {
 
 // apply runs the remedies of a report, and of alternatives the first. It reports whether any
 // command was more than status.
-func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
+func (s *simulation) apply(due []report.Diagnosis) (acted bool, err error) {
 	before := len(s.clusters())
 	for _, d := range due {
 		if s.cut && d.Manual != "" { // the administrator looks at the hosts, and finds the network fault
@@ -267,11 +270,11 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 				require.NoError(s.t, err)
 			}
 			for _, r := range o.Journal {
-				if r.ActKind == sop.ActStartEtcd {
+				if r.ActKind == plan.ActStartEtcd {
 					s.expectedUp = append(s.expectedUp, s.Rig.Address(r.ActHost))
 				}
 			}
-			if o.Status != sop.ExitOK {
+			if o.Status != output.ExitOK {
 				return true, s.recoverFrom(d, words[i+1:], o)
 			}
 		}
@@ -284,7 +287,7 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 
 // recoverFrom does what an administrator does after an advised command has failed, if the incident
 // explains the failure. Otherwise it returns an error.
-func (s *simulation) recoverFrom(d sop.Diagnosis, args []string, o rig.Outcome) error {
+func (s *simulation) recoverFrom(d report.Diagnosis, args []string, o rig.Outcome) error {
 	if h, found := s.lacksPackage(o); found {
 		require.NoError(s.t, s.Rig.Lab.Install(s.t.Context(), h, version.Version))
 		s.installed = true

@@ -15,20 +15,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
+	"github.com/etcdrill/etcdrill/scenarios/result"
 )
 
 // A hostCase is a scenario for a function of testdata/labs/runbooks.sh.
 type hostCase struct {
 	name, script, rest string
 	// The verdicts on the embedded lab of root, and on that of another user.
-	root, plain scenarios.Verdict
+	root, plain result.Verdict
 	says        string // a part of root's reasons
 }
 
 func hostCases() []hostCase {
-	const pass, violation, unknown = scenarios.Pass, scenarios.Violation, scenarios.Unknown
+	const pass, violation, unknown = result.Pass, result.Violation, result.Unknown
 	return []hostCase{
 		{"defrag-as-root", "defrag_as_root FOLLOWER", "", violation, unknown, "etcd.service failed"},
 		{"defrag-and-chown", "defrag_and_chown FOLLOWER", "", pass, pass, ""},
@@ -73,7 +73,7 @@ func TestEmbeddedHostsAreFaithful(t *testing.T) {
 		})
 	}
 	t.Run("container", func(t *testing.T) {
-		decided := slices.DeleteFunc(hostCases(), func(c hostCase) bool { return c.root == scenarios.Unknown })
+		decided := slices.DeleteFunc(hostCases(), func(c hostCase) bool { return c.root == result.Unknown })
 		container := labtest.RunOnTwoContainerLabs(t, writeHostCases(t, decided))
 		labtest.RequireLabsAgree(t, embedded, container)
 	})
@@ -93,7 +93,7 @@ func TestEmbeddedHostsOfAPlainUser(t *testing.T) {
 	}
 }
 
-func runAsPlainUser(t *testing.T, dir string) map[string]*scenarios.Summary {
+func runAsPlainUser(t *testing.T, dir string) map[string]*result.Summary {
 	const nobody = 65534
 	binary, err := os.ReadFile(labtest.Program(t))
 	require.NoError(t, err)
@@ -111,13 +111,13 @@ func runAsPlainUser(t *testing.T, dir string) map[string]*scenarios.Summary {
 }
 
 // readRuns returns the last summary of each scenario file in a directory of runs.
-func readRuns(t *testing.T, dir string) map[string]*scenarios.Summary {
-	sums := map[string]*scenarios.Summary{}
+func readRuns(t *testing.T, dir string) map[string]*result.Summary {
+	sums := map[string]*result.Summary{}
 	require.NoError(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Base(file) != "summary.json" {
 			return err
 		}
-		var sum scenarios.Summary
+		var sum result.Summary
 		text, err := os.ReadFile(file)
 		if err := cmp.Or(err, json.Unmarshal(text, &sum)); err != nil {
 			return err
@@ -129,9 +129,9 @@ func readRuns(t *testing.T, dir string) map[string]*scenarios.Summary {
 }
 
 func TestComparisonOfLabs(t *testing.T) {
-	pass, violation := &scenarios.Summary{Verdict: scenarios.Pass}, &scenarios.Summary{Verdict: scenarios.Violation}
-	unknown := &scenarios.Summary{Verdict: scenarios.Unknown}
-	warned := &scenarios.Summary{Verdict: scenarios.Pass, Warnings: []scenarios.Finding{{Checker: "keys-kept"}}}
+	pass, violation := &result.Summary{Verdict: result.Pass}, &result.Summary{Verdict: result.Violation}
+	unknown := &result.Summary{Verdict: result.Unknown}
+	warned := &result.Summary{Verdict: result.Pass, Warnings: []result.Finding{{Checker: "keys-kept"}}}
 	require.True(t, labtest.LabsAgree(pass, pass))
 	require.False(t, labtest.LabsAgree(unknown, violation))
 	require.False(t, labtest.LabsAgree(unknown, unknown))

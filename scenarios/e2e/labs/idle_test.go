@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
 )
 
 // idleScenario lasts longer than status waits for anything: it gives a service or an activity up to a minute.
@@ -38,8 +38,8 @@ func TestDoingNothingPassesStrictly(t *testing.T) {
 		labs.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				sum := labtest.RunEmbedded(t, file)[name]
-				require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
-				require.Contains(t, sum.Checks, scenarios.Finding{Checker: "margins-kept", Verdict: scenarios.Pass})
+				require.Equal(t, result.Pass, sum.Verdict, sum.Text())
+				require.Contains(t, sum.Checks, result.Finding{Checker: "margins-kept", Verdict: result.Pass})
 				require.Empty(t, sum.Warnings)
 			})
 		})

@@ -11,10 +11,10 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/rehearse"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 // A loopback lab runs process faults, and skips the others with a reason.

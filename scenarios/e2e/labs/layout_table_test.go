@@ -23,10 +23,10 @@ import (
 	"github.com/etcdrill/etcdrill/internal/repository"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 var everyHost = flag.Bool("every-host", false, "TestLayoutsHaveWhatTheManualSays: survey all hosts, in both labs")

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 var (
@@ -74,10 +74,10 @@ func TestFaultsOverlapOnOneHost(t *testing.T) {
 	passed := 0
 	for name, sum := range run(t, dir) {
 		t.Logf("%s: %s %s", pairs[name], sum.Verdict, sum.Reasons)
-		if sum.Verdict == scenarios.Violation || sum.Verdict == scenarios.Infra {
+		if sum.Verdict == result.Violation || sum.Verdict == result.Infra {
 			t.Errorf("%s: %s", pairs[name], sum.Text())
 		}
-		if sum.Verdict == scenarios.Pass {
+		if sum.Verdict == result.Pass {
 			passed++
 		}
 	}

@@ -12,16 +12,20 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/scenario/file"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // runScenarioFiles runs the files of a directory in embedded labs, as a slow and parallel test.
-func runScenarioFiles(t *testing.T, dir string) []scenarios.Result {
+func runScenarioFiles(t *testing.T, dir string) []execute.Result {
 	testenv.Slow(t)
 	labtest.NeedNamespaces(t)
 	t.Parallel()
-	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: dir,
-		PlaySpec: scenarios.PlaySpec{Seed: 1, Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t)}})
+	res, err := runner.RunSuite(t.Context(), runner.SuiteSpec{Pattern: dir,
+		PlaySpec: execute.PlaySpec{Seed: 1, Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t)}})
 	require.NoError(t, err)
 	return res.Results
 }
@@ -29,11 +33,11 @@ func runScenarioFiles(t *testing.T, dir string) []scenarios.Result {
 // Each kind of expectation can fail.
 func TestScenarioFilesInLabs(t *testing.T) {
 	results := runScenarioFiles(t, "testdata/files/")
-	got := map[string]scenarios.Result{}
+	got := map[string]execute.Result{}
 	for _, r := range results {
 		got[r.Scenario.Name] = r
 	}
-	require.Equal(t, scenarios.Pass, got["stops-halfway"].Verdict, got["stops-halfway"].Reasons)
+	require.Equal(t, result.Pass, got["stops-halfway"].Verdict, got["stops-halfway"].Reasons)
 	var failed []string
 	for _, f := range got["wrong-expectations"].Summary.Blamed {
 		failed = append(failed, f.Checker)
@@ -46,7 +50,7 @@ func TestScenarioFilesFromCapture(t *testing.T) {
 	results := runScenarioFiles(t, "testdata/from/")
 	require.Len(t, results, 2)
 	for _, r := range results {
-		require.Equal(t, scenarios.Pass, r.Verdict, r.Reasons)
+		require.Equal(t, result.Pass, r.Verdict, r.Reasons)
 	}
 }
 
@@ -55,10 +59,10 @@ func TestStarterScriptPasses(t *testing.T) {
 	inv, err := inventory.Read("testdata/layouts/inventory.yml")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	_, err = scenarios.WriteStarters(t.Context(), dir, inv, "etcd")
+	_, err = file.WriteStarters(t.Context(), dir, inv, "etcd", scenarios.Schema)
 	require.NoError(t, err)
 	r := runScenarioFiles(t, filepath.Join(dir, "runbook.yml"))[0]
-	require.Equal(t, scenarios.Pass, r.Verdict, r.Reasons)
+	require.Equal(t, result.Pass, r.Verdict, r.Reasons)
 	require.Empty(t, r.Summary.Warnings)
 }
 

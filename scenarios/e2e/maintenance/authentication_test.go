@@ -15,30 +15,36 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // With authentication enabled, procedures are refused for every user except etcd's root.
 func TestAuthRefuses(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	rig, g := labtest.WithUsers(t, "auth")
+	rg, g := labtest.WithUsers(t, "auth")
 	const reader = "a user who may only read"
 	now := time.Now()
 	for _, who := range []struct {
 		name string
 		labtest.Option
 	}{
-		{"nobody", func(*scenarios.Operator) {}},
-		{"root with a wrong password", labtest.AsUser(rig, "root", "wrong")},
-		{reader, labtest.AsUser(rig, "reader", labtest.Password)},
+		{"nobody", func(*rig.Operator) {}},
+		{"root with a wrong password", labtest.AsUser(rg, "root", "wrong")},
+		{reader, labtest.AsUser(rg, "reader", labtest.Password)},
 	} {
 		labtest.Chain(t, "refused for "+who.name, func(t *testing.T) {
 			g.Known, g.Logins = nil, who.name == reader
-			for _, p := range []sop.Procedure{sop.AddMember{Host: h13}, labtest.Remove(h12), sop.Restart{Since: now}, sop.ReloadConfig{Restart: true, Since: now}} {
+			for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Restart: true, Since: now}} {
 				r := g.Refused(t, p, "auth", who.Option, labtest.Waiving("spare"))
 				require.Contains(t, r.Hint, "ETCDCTL_USER")
 				require.NotContains(t, r.Text(), labtest.Password)
@@ -56,32 +62,32 @@ func TestStatusNeedsRootsLogin(t *testing.T) {
 			t.Parallel()
 			spec := labtest.WithEtcds(t, version)
 			spec.Inventory = []byte(labtest.OneHost)
-			rig := labtest.BuildSpec(t, spec)
-			labtest.MustRun(t, rig, labtest.Create("login"))
-			labtest.On(rig).Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
+			rg := labtest.BuildSpec(t, spec)
+			labtest.MustRun(t, rg, labtest.Create("login"))
+			labtest.On(rg).Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
 				_, err := c.UserAdd(ctx, "reader", labtest.Password)
 				require.NoError(t, err)
 				labtest.TurnAuthOn(ctx, t, c)
 			})
 			row := func(want string, login labtest.Option) {
-				o := rig.Operator("status")
+				o := rg.Operator("status")
 				defer o.Site.Close()
 				login(o)
-				v, err := o.Site.Examine(t.Context())
+				v, err := diagnose.Examine(t.Context(), o.Site.Observer())
 				require.NoError(t, err)
-				require.Contains(t, sop.ReportOf(v).Text(), want)
+				require.Contains(t, report.ReportOf(v).Text(), want)
 				if strings.HasPrefix(want, "Needs action") {
-					snapshot := sop.Snapshot{File: filepath.Join(t.TempDir(), "saved.db"), Since: time.Now()}
-					_, err = labtest.Run(t, rig, snapshot, login)
-					refusal, isRefused := errors.AsType[*sop.Refusal](err)
+					snapshot := procedure.Snapshot{File: filepath.Join(t.TempDir(), "saved.db"), Since: time.Now()}
+					_, err = labtest.Run(t, rg, snapshot, login)
+					refusal, isRefused := errors.AsType[*plan.Refusal](err)
 					require.True(t, isRefused, err)
 					require.Contains(t, refusal.Hint, "etcd_root_password")
 				}
 			}
-			row("Needs action: credentials-missing", func(*scenarios.Operator) {})
-			row("Needs action: credentials-rejected", labtest.AsUser(rig, "root", "wrong"))
-			row("Needs action: credentials-rejected", labtest.AsUser(rig, "reader", labtest.Password))
-			row("\nNothing ", labtest.AsUser(rig, "root", labtest.Password))
+			row("Needs action: credentials-missing", func(*rig.Operator) {})
+			row("Needs action: credentials-rejected", labtest.AsUser(rg, "root", "wrong"))
+			row("Needs action: credentials-rejected", labtest.AsUser(rg, "reader", labtest.Password))
+			row("\nNothing ", labtest.AsUser(rg, "root", labtest.Password))
 		})
 	}
 }
@@ -92,14 +98,14 @@ func TestAuthWorks(t *testing.T) {
 	t.Parallel()
 	rig, _ := labtest.WithUsers(t, "auth-works")
 	root := labtest.AsUser(rig, "root", labtest.Password)
-	res := labtest.MustRun(t, rig, sop.AddMember{Host: h13}, root)
+	res := labtest.MustRun(t, rig, procedure.AddMember{Host: h13}, root)
 	require.Equal(t, []string{h10, h11, h12, h13}, labtest.Voters(res.View))
-	labtest.MustRun(t, rig, sop.Restart{Since: time.Now()}, root)
+	labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()}, root)
 	lead := labtest.Leader(t, labtest.Observe(t, rig, root))
 	res = labtest.MustRun(t, rig, labtest.Remove(lead), root)
 	require.NotContains(t, labtest.Voters(res.View), lead)
 	labtest.RequireRetired(t, rig, lead)
-	res = labtest.MustRun(t, rig, sop.DestroyCluster{Stamp: sop.Stamp(time.Now())}, root)
+	res = labtest.MustRun(t, rig, procedure.DestroyCluster{Stamp: plan.Stamp(time.Now())}, root)
 	require.False(t, res.View.Exists())
 }
 
@@ -111,19 +117,19 @@ func TestRestoreWithUsers(t *testing.T) {
 	rig, g := labtest.WithUsers(t, "restored-users")
 	root := labtest.AsUser(rig, "root", labtest.Password)
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()}, root)
+	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()}, root)
 	for _, h := range []string{h10, h11, h12} {
 		labtest.Crash(t, rig, h)
 	}
-	denied := func(user, password string) sop.Restore {
+	denied := func(user, password string) procedure.Restore {
 		p := labtest.Restore(t, file)
 		//lint:ignore SA1019 programs of earlier releases call it
-		if err := sop.SnapshotAdmits(file, user, password); err != nil {
+		if err := snapshotfile.SnapshotAdmits(file, user, password); err != nil {
 			p.Denied = err.Error()
 		}
 		return p
 	}
-	for why, p := range map[string]sop.Restore{
+	for why, p := range map[string]procedure.Restore{
 		"no user is given":                   denied("", ""),
 		"it has no user mallory":             denied("mallory", labtest.Password),
 		"root has a different password":      denied("root", "wrong"),
@@ -157,19 +163,19 @@ func TestRestoreWithUsers(t *testing.T) {
 func TestEnableAuth(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	rig := labtest.Build(t, labtest.ThreeHosts, h13)
-	g := labtest.On(rig)
-	labtest.MustRun(t, rig, labtest.Create("enable"))
+	rg := labtest.Build(t, labtest.ThreeHosts, h13)
+	g := labtest.On(rg)
+	labtest.MustRun(t, rg, labtest.Create("enable"))
 	const password = "not-for-the-journal"
-	root := func(o *scenarios.Operator) {
-		labtest.AsUser(rig, "root", password)(o)
+	root := func(o *rig.Operator) {
+		labtest.AsUser(rg, "root", password)(o)
 		o.Site.Password = password
 	}
 	g.Logins = true // etcd also writes a query for its users to the raft log
-	g.Refused(t, sop.EnableAuth{}, "root-password")
-	labtest.MustRun(t, rig, sop.EnableAuth{}, root)
+	g.Refused(t, procedure.EnableAuth{}, "root-password")
+	labtest.MustRun(t, rg, procedure.EnableAuth{}, root)
 	for _, h := range []string{h10, h11, h12} {
-		pass, err := os.ReadFile(filepath.Join(rig.Lab.Root(h), config.PassFile().Path))
+		pass, err := os.ReadFile(filepath.Join(rg.Lab.Root(h), config.PassFile().Path))
 		require.NoError(t, err)
 		require.Equal(t, password, strings.TrimSpace(string(pass)), "enableAuth gives etcdctl on %s the password", h)
 	}
@@ -179,11 +185,11 @@ func TestEnableAuth(t *testing.T) {
 		require.NoError(t, err)
 	})
 	g.Known = nil
-	g.Refused(t, sop.EnableAuth{}, "auth")
-	g.Unchanged(t, sop.EnableAuth{}, root)
-	res := labtest.MustRun(t, rig, sop.AddMember{Host: h13}, root)
+	g.Refused(t, procedure.EnableAuth{}, "auth")
+	g.Unchanged(t, procedure.EnableAuth{}, root)
+	res := labtest.MustRun(t, rg, procedure.AddMember{Host: h13}, root)
 	require.Equal(t, []string{h10, h11, h12, h13}, labtest.Voters(res.View))
-	labtest.MustRun(t, rig, sop.MoveLeadership{To: h13}, root)
+	labtest.MustRun(t, rg, procedure.MoveLeadership{To: h13}, root)
 }
 
 // Authentication is enabled while etcdrill is running. Its connections were opened without
@@ -196,12 +202,12 @@ func TestAuthIsTurnedOnMeanwhile(t *testing.T) {
 	o := rig.Operator("at work")
 	t.Cleanup(func() { require.NoError(t, o.Site.Close()) })
 	o.Site.User, o.Site.Password = "root", labtest.Password
-	o.Site.Dial = sop.Access{TLS: rig.TLS, User: "root", Password: labtest.Password, Way: rig.Lab.DialContext(embedded.Admin)}.Dialer()
+	o.Site.Dial = observe.Access{TLS: rig.TLS, User: "root", Password: labtest.Password, Way: rig.Lab.DialContext(embedded.Admin)}.Dialer()
 	letIn := func() bool {
-		v, err := o.Site.Observe(t.Context(), sop.Scope{AllHosts: true})
+		v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true})
 		require.NoError(t, err)
 		require.Len(t, v.Looks, 3)
-		return !slices.ContainsFunc(v.Looks, func(l sop.Look) bool { return !l.Answers() || l.Denied != "" })
+		return !slices.ContainsFunc(v.Looks, func(l view.Look) bool { return !l.Answers() || l.Denied != "" })
 	}
 	require.True(t, letIn())
 	labtest.On(rig).Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) { labtest.TurnAuthOn(ctx, t, c) })

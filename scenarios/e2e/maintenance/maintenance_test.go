@@ -13,11 +13,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A full database is recovered in the required order. The alarm is not disarmed until its
@@ -33,33 +36,33 @@ func TestFullDatabase(t *testing.T) {
 
 	labtest.Chain(t, "the leadership goes where it is sent", func(t *testing.T) {
 		for _, to := range []string{h12, h10, h11} {
-			res := labtest.MustRun(t, rig, sop.MoveLeadership{To: to})
+			res := labtest.MustRun(t, rig, procedure.MoveLeadership{To: to})
 			require.Equal(t, to, labtest.Leader(t, res.View))
 		}
-		g.Unchanged(t, sop.MoveLeadership{To: h11})
-		res := labtest.MustRun(t, rig, sop.MoveLeadership{From: h11})
+		g.Unchanged(t, procedure.MoveLeadership{To: h11})
+		res := labtest.MustRun(t, rig, procedure.MoveLeadership{From: h11})
 		require.NotEqual(t, h11, labtest.Leader(t, res.View))
-		g.Refused(t, sop.MoveLeadership{To: h13}, "known-host")
+		g.Refused(t, procedure.MoveLeadership{To: h13}, "known-host")
 	})
 	labtest.Chain(t, "nothing to win, nothing to disarm", func(t *testing.T) {
 		g.Known = nil
-		g.Unchanged(t, sop.Defragment{Least: 1 << 20})
-		g.Unchanged(t, sop.DisarmAlarm{})
-		g.Refused(t, sop.Compact{Revision: 1 << 40}, "past-revision")
+		g.Unchanged(t, procedure.Defragment{Least: 1 << 20})
+		g.Unchanged(t, procedure.DisarmAlarm{})
+		g.Refused(t, procedure.Compact{Revision: 1 << 40}, "past-revision")
 	})
 	require.Greater(t, g.FillQuota(t, "/full"), 40)
 	labtest.Eventually(t, "an alarm is raised", func() bool { return len(labtest.Observe(t, rig).Alarms()) > 0 })
 	labtest.Chain(t, "the alarm stays while its cause does", func(t *testing.T) {
-		r := g.Refused(t, sop.DisarmAlarm{}, "alarm-cause")
+		r := g.Refused(t, procedure.DisarmAlarm{}, "alarm-cause")
 		require.Contains(t, r.Hint, "compact", "which of its two ways goes first is for the share in use to say")
-		report := sop.AlarmsOf(labtest.Observe(t, rig))
+		report := procedure.AlarmsOf(labtest.Observe(t, rig))
 		require.NotEmpty(t, report.Alarms)
 		require.Equal(t, "NOSPACE", report.Alarms[0].Kind)
 		require.NotEmpty(t, report.Alarms[0].Cause)
 		require.Equal(t, int64(quota), report.Databases[0].Quota)
 	})
 	labtest.Chain(t, "compact", func(t *testing.T) {
-		p := sop.Compact{Revision: labtest.Observe(t, rig).Revision() - 2, Keep: 2}
+		p := procedure.Compact{Revision: labtest.Observe(t, rig).Revision() - 2, Keep: 2}
 		// A reader, such as a backup, keeps the freed pages in use. The member counts them again only when it
 		// writes, and under NOSPACE it does not.
 		g.Ask(t, []string{h11}, func(_ context.Context, c *clientv3.Client) {
@@ -73,32 +76,32 @@ func TestFullDatabase(t *testing.T) {
 		g.Unchanged(t, p)
 		labtest.Eventually(t, "what was compacted is not in use any more", func() bool {
 			var used int64
-			for _, d := range sop.AlarmsOf(labtest.Observe(t, rig)).Databases {
+			for _, d := range procedure.AlarmsOf(labtest.Observe(t, rig)).Databases {
 				used = max(used, d.Used)
 			}
 			return used < quota/4
 		})
 		g.Known = nil
-		r := g.Refused(t, sop.DisarmAlarm{}, "alarm-cause")
+		r := g.Refused(t, procedure.DisarmAlarm{}, "alarm-cause")
 		require.Contains(t, r.Hint, "defrag", "the file is as large as it was")
 		require.Contains(t, r.Hint, "release the unused space")
 	})
 	labtest.Chain(t, "defragment", func(t *testing.T) {
 		last := labtest.Leader(t, labtest.Observe(t, rig))
-		res := labtest.MustRun(t, rig, sop.Defragment{Least: 16 << 20})
+		res := labtest.MustRun(t, rig, procedure.Defragment{Least: 16 << 20})
 		require.Len(t, res.Plan.Stages, 3)
 		require.NotEqual(t, last, labtest.Leader(t, res.View), "no leader is defragmented")
-		for _, d := range sop.AlarmsOf(res.View).Databases {
+		for _, d := range procedure.AlarmsOf(res.View).Databases {
 			require.Less(t, d.Size, int64(quota/4), "%s", d.Host)
 		}
 		g.Known = nil
-		g.Unchanged(t, sop.Defragment{Least: 16 << 20})
+		g.Unchanged(t, procedure.Defragment{Least: 16 << 20})
 	})
 	labtest.Chain(t, "disarm", func(t *testing.T) {
-		res := labtest.MustRun(t, rig, sop.DisarmAlarm{})
+		res := labtest.MustRun(t, rig, procedure.DisarmAlarm{})
 		require.Empty(t, res.View.Alarms())
 		g.Known = nil
-		g.Unchanged(t, sop.DisarmAlarm{})
+		g.Unchanged(t, procedure.DisarmAlarm{})
 		g.Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
 			_, err := c.Put(ctx, "/after", "x")
 			require.NoError(t, err)
@@ -118,24 +121,24 @@ func TestHashIsKept(t *testing.T) {
 	for _, version := range []string{"3.5.37", "3.6.18", "3.7.5"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			rig := labtest.BuildSpec(t, labtest.WithEtcds(t, version))
-			labtest.MustRun(t, rig, labtest.Create("hash"))
-			to := labtest.On(rig).PutKeys(t, h10, "/kept", 20)
+			rg := labtest.BuildSpec(t, labtest.WithEtcds(t, version))
+			labtest.MustRun(t, rg, labtest.Create("hash"))
+			to := labtest.On(rg).PutKeys(t, h10, "/kept", 20)
 			hash := func(name string) error {
-				trusted, err := rig.TLS()
+				trusted, err := rg.TLS()
 				require.NoError(t, err)
-				m, err := sop.DialMember(clientv3.Config{TLS: trusted, DialTimeout: 2 * time.Second}, scenarios.Endpoints(name)[0], rig.Lab.DialContext(embedded.Client))
+				m, err := observe.DialMember(clientv3.Config{TLS: trusted, DialTimeout: 2 * time.Second}, rig.Endpoints(name)[0], rg.Lab.DialContext(embedded.Client))
 				require.NoError(t, err)
 				defer m.Close()
 				_, err = m.HashKV(t.Context(), to-1)
 				return err
 			}
-			labtest.MustRun(t, rig, sop.Compact{Revision: to})
+			labtest.MustRun(t, rg, procedure.Compact{Revision: to})
 			for _, h := range []string{h10, h11, h12} {
 				labtest.Eventually(t, "it has the hash", func() bool { return hash(h) == nil })
 			}
-			labtest.Act(t, rig, h11, host.Systemctl{Verb: host.Restart, Unit: config.UnitName})
-			labtest.Eventually(t, "it answers", func() bool { return labtest.Observe(t, rig).LookAt(h11).Answers() })
+			labtest.Act(t, rg, h11, host.Systemctl{Verb: host.Restart, Unit: config.UnitName})
+			labtest.Eventually(t, "it answers", func() bool { return labtest.Observe(t, rg).LookAt(h11).Answers() })
 			require.ErrorIs(t, hash(h11), rpctypes.ErrCompacted, "it has lost it")
 			require.NoError(t, hash(h10))
 		})
@@ -158,9 +161,9 @@ func TestLargeDataIsCompared(t *testing.T) {
 			revision = r.Header.Revision
 		})
 	}
-	p := sop.ReplaceMember{Old: h12, New: h13, Stamp: sop.Stamp(time.Now())}
+	p := procedure.ReplaceMember{Old: h12, New: h13, Stamp: plan.Stamp(time.Now())}
 	require.Contains(t, g.Refused(t, p, "data-compared").Hint, "compact")
-	labtest.MustRun(t, rig, sop.Compact{Revision: revision})
+	labtest.MustRun(t, rig, procedure.Compact{Revision: revision})
 	require.Equal(t, []string{h10, h11, h13}, labtest.Voters(labtest.MustRun(t, rig, p).View))
 	labtest.RequireConsistent(t, rig)
 }
@@ -174,8 +177,8 @@ func TestDefragmentWithOneDown(t *testing.T) {
 	labtest.MustRun(t, rig, labtest.Create("down"))
 	waste(t, g, 24)
 	labtest.Crash(t, rig, h12)
-	g.Refused(t, sop.Defragment{Least: 1 << 20}, "voters-answer")
-	g.Refused(t, sop.MoveLeadership{To: h12}, "heir")
+	g.Refused(t, procedure.Defragment{Least: 1 << 20}, "voters-answer")
+	g.Refused(t, procedure.MoveLeadership{To: h12}, "heir")
 }
 
 // waste leaves the given number of MiB unused in the database.
@@ -206,7 +209,7 @@ func TestRotateCertificates(t *testing.T) {
 	served := func() map[string]string {
 		o := rig.Operator("look")
 		defer o.Site.Close()
-		v, err := o.Site.Observe(t.Context(), sop.Scope{AllHosts: true, Serving: true})
+		v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true, Serving: true})
 		require.NoError(t, err)
 		all := map[string]string{}
 		for _, m := range v.Members {
@@ -226,7 +229,7 @@ func TestRotateCertificates(t *testing.T) {
 		require.NoError(t, err)
 		r := <-watch
 		require.NoError(t, r.Err())
-		labtest.MustRun(t, rig, sop.RotateCerts{Since: since})
+		labtest.MustRun(t, rig, procedure.RotateCerts{Since: since})
 		_, err = c.Put(ctx, "/rotate", "after")
 		require.NoError(t, err)
 		r = <-watch
@@ -237,8 +240,8 @@ func TestRotateCertificates(t *testing.T) {
 		require.NotEqual(t, was[h], now, "%s shows another certificate", h)
 		require.Equal(t, pids[h], labtest.UnitOf(t, rig, h).PID, "etcd on %s was not restarted", h)
 	}
-	g.Unchanged(t, sop.RotateCerts{Since: since})
+	g.Unchanged(t, procedure.RotateCerts{Since: since})
 	// Peers also accept the new certificates: a restart reopens all connections.
-	labtest.MustRun(t, rig, sop.Restart{Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
 	labtest.RequireConsistent(t, rig)
 }

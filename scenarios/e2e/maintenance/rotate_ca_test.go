@@ -15,17 +15,20 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A caller is a client with a fixed CA and certificate. It connects to each member in turn,
 // with a new connection each time.
 type caller struct {
 	name     string
-	rig      *scenarios.Rig
+	rig      *rig.Rig
 	ca, cert []byte
 	key      []byte
 	mu       sync.Mutex
@@ -41,7 +44,7 @@ func (c *caller) call(ctx context.Context, name string) error {
 	}
 	ctx, stop := context.WithTimeout(ctx, 3*time.Second)
 	defer stop()
-	m, err := sop.DialMember(clientv3.Config{TLS: config, DialTimeout: 2 * time.Second}, scenarios.Endpoints(name)[0], c.rig.Lab.DialContext("client"))
+	m, err := observe.DialMember(clientv3.Config{TLS: config, DialTimeout: 2 * time.Second}, rig.Endpoints(name)[0], c.rig.Lab.DialContext("client"))
 	if err != nil {
 		return err
 	}
@@ -146,11 +149,11 @@ func TestRotateCA(t *testing.T) {
 		require.NoError(t, err)
 		return &caller{name: name, rig: rig, ca: trust, cert: p.CertPEM, key: p.KeyPEM}
 	}
-	trust, sign, retire := sop.RotateAuthority{Stride: sop.Trust}, sop.RotateAuthority{Stride: sop.Sign}, sop.RotateAuthority{Stride: sop.Retire, Stamp: sop.Stamp(time.Now())}
-	refused := func(p sop.Procedure, safeguard string) {
+	trust, sign, retire := procedure.RotateAuthority{Stride: view.Trust}, procedure.RotateAuthority{Stride: view.Sign}, procedure.RotateAuthority{Stride: view.Retire, Stamp: plan.Stamp(time.Now())}
+	refused := func(p plan.Procedure, safeguard string) {
 		t.Helper()
 		_, err := labtest.Run(t, rig, p)
-		var r *sop.Refusal
+		var r *plan.Refusal
 		require.ErrorAs(t, err, &r)
 		require.Equal(t, safeguard, r.Safeguard)
 		require.False(t, r.Changed)
@@ -162,7 +165,7 @@ func TestRotateCA(t *testing.T) {
 	refused(sign, "ca-rotation")
 	during(t, func() {
 		_, err := labtest.Run(t, rig, trust, labtest.StoppedAt("restart etcd"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
+		require.ErrorIs(t, err, plan.ErrInterrupted)
 		refused(sign, "members-trust")
 		labtest.MustRun(t, rig, trust)
 	}, untold)
@@ -175,7 +178,7 @@ func TestRotateCA(t *testing.T) {
 			refused(sign, "unknown-clients")
 		})
 		_, err := labtest.Run(t, rig, sign, strangers, labtest.StoppedAt("write server.crt"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
+		require.ErrorIs(t, err, plan.ErrInterrupted)
 		refused(retire, "members-renewed")
 		labtest.MustRun(t, rig, sign, strangers)
 	}, told)
@@ -185,7 +188,7 @@ func TestRotateCA(t *testing.T) {
 	renewed := with("renewed", now(), now().CertPEM)
 	during(t, func() {
 		_, err := labtest.Run(t, rig, retire, strangers, labtest.StoppedAt("restart etcd"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
+		require.ErrorIs(t, err, plan.ErrInterrupted)
 		labtest.MustRun(t, rig, retire, strangers)
 	}, renewed)
 	require.Equal(t, string(now().SigningPEM()), string(now().CertPEM))
@@ -194,7 +197,7 @@ func TestRotateCA(t *testing.T) {
 		require.ErrorContains(t, told.listen(t.Context(), h), "remote error: tls: ")
 	}
 	labtest.On(rig).Unchanged(t, retire)
-	labtest.MustRun(t, rig, sop.RotateCerts{Since: time.Now()})
-	labtest.MustRun(t, rig, sop.Restart{Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.RotateCerts{Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
 	labtest.RequireConsistent(t, rig)
 }

@@ -12,14 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-func runAll(t *testing.T, rig *scenarios.Rig, version string) {
+func runAll(t *testing.T, rig *rig.Rig, version string) {
 	t.Helper()
 	for _, l := range labtest.Observe(t, rig).Looks {
 		if l.Answers() {
@@ -46,11 +48,11 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 	t.Parallel()
 	spec := labtest.WithEtcds(t, "3.5.16", "3.5.37", "3.6.18")
 	spec.Spares = []string{h13, h14}
-	promoted := func(t *testing.T, token string) *scenarios.Rig {
+	promoted := func(t *testing.T, token string) *rig.Rig {
 		rig := labtest.BuildSpec(t, spec)
 		labtest.MustRun(t, rig, labtest.Create(token))
 		for _, h := range spec.Spares {
-			labtest.MustRun(t, rig, sop.AddMember{Host: h})
+			labtest.MustRun(t, rig, procedure.AddMember{Host: h})
 		}
 		require.Equal(t, []string{h10, h11, h12, h13, h14}, labtest.Voters(labtest.Observe(t, rig)), "nothing is to be seen of it")
 		return rig
@@ -84,7 +86,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		r = labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "stored-members")
 		require.Contains(t, r.Found, "as a learner, although it was promoted")
 		require.Contains(t, r.Hint, "restart")
-		labtest.MustRun(t, rig, sop.Restart{Since: time.Now()})
+		labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
 		labtest.MustRun(t, rig, labtest.Upgrade("3.6.18"))
 		runAll(t, rig, "3.6.18")
 		require.Equal(t, []string{h10, h11, h12, h13, h14}, labtest.Voters(labtest.Observe(t, rig)))
@@ -143,12 +145,12 @@ func TestUpgradeFromABinary(t *testing.T) {
 func TestRehearseUpgrade(t *testing.T) {
 	t.Parallel()
 	spec := labtest.WithEtcds(t, "3.6.18")
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: spec.Inventory, Args: []string{"upgrade", "3.7.5"}, Version: spec.Version, Cache: labtest.EtcdCache(t),
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output(),
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Contains(t, labtest.Titles(sum.Procedures[1].Steps), "install etcd 3.7.5")
 	require.NotContains(t, strings.Join(sum.Unknown, "\n"), "production's etcd ")
 }
@@ -158,16 +160,16 @@ func TestRehearseUpgrade(t *testing.T) {
 func TestRehearseWithoutProductionsEtcd(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	spec := scenarios.RehearseSpec{
+	spec := rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"restart"}, Version: "3.6.18", Cache: "/dev/null/none",
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output(),
 	}
-	sum, err := scenarios.Rehearse(t.Context(), spec)
+	sum, err := rehearse.Rehearse(t.Context(), spec)
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Contains(t, strings.Join(sum.Unknown, "\n"), "production's etcd 3.6.18: it could not be built here")
 	spec.Args = []string{"upgrade", "3.7.5"}
-	sum, err = scenarios.Rehearse(t.Context(), spec)
+	sum, err = rehearse.Rehearse(t.Context(), spec)
 	require.Error(t, err, "of an upgrade nothing is")
-	require.Equal(t, scenarios.Infra, sum.Verdict)
+	require.Equal(t, result.Infra, sum.Verdict)
 }

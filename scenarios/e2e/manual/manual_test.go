@@ -15,9 +15,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/repository"
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/output"
 )
 
 // TestManual types the command lines of the README, two pages for operators, docs/tasks and docs/lab as a reader
@@ -83,7 +83,7 @@ func newReader(t *testing.T, page string) *reader {
 	}
 	r.prepare("export SOURCE='" + repository.Root(t) + "'")
 	if len(setting.etcds) > 0 {
-		built, err := scenarios.Etcds(t.Context(), labtest.EtcdCache(t), t.Output(), setting.etcds...)
+		built, err := rig.Etcds(t.Context(), labtest.EtcdCache(t), t.Output(), setting.etcds...)
 		require.NoError(t, err)
 		r.prepare("export ETCDRILL_ETCD='" + strings.Join(slices.Sorted(maps.Values(built)), ":") + "'")
 	}
@@ -135,7 +135,7 @@ var (
 )
 
 // enter runs one command of the page. It reports false if that has no output to compare.
-func (r *reader) enter(line string) (output string, ran bool) {
+func (r *reader) enter(line string) (out string, ran bool) {
 	if r.page != rehearsalsPage && strings.Contains(line, " -rehearse") && hasCommand(r.t, rehearsalsPage, line) {
 		return "", false
 	}
@@ -154,22 +154,22 @@ func (r *reader) enter(line string) (output string, ran bool) {
 	if bareEtcdctl.MatchString(typed) {
 		typed = onAdminHost(typed)
 	}
-	output, status := r.shell(typed)
-	if code := consentCode.FindStringSubmatch(output); code != nil && status == sop.ExitRefused {
-		output, status = r.shell(typed + " " + code[1]) // at a terminal, the reader is asked
+	out, status := r.shell(typed)
+	if code := consentCode.FindStringSubmatch(out); code != nil && status == output.ExitRefused {
+		out, status = r.shell(typed + " " + code[1]) // at a terminal, the reader is asked
 	}
-	r.t.Logf("$ %s\n%s", line, output)                               // with -v, for the writer of a page
-	isVerdict := status == sop.ExitUndecided || status == sop.ExitOK // a starved script can outlast its fault
-	if status != setting.status && isVerdict && starved.MatchString(output) {
+	r.t.Logf("$ %s\n%s", line, out)                                        // with -v, for the writer of a page
+	isVerdict := status == output.ExitUndecided || status == output.ExitOK // a starved script can outlast its fault
+	if status != setting.status && isVerdict && starved.MatchString(out) {
 		testenv.Starved(r.t, line)
-		return output, false
+		return out, false
 	}
-	require.Equal(r.t, setting.status, status, "%s\n%s", line, output)
-	require.Regexp(r.t, setting.prints, output, line)
+	require.Equal(r.t, setting.status, status, "%s\n%s", line, out)
+	require.Regexp(r.t, setting.prints, out, line)
 	if setting.after != "" {
 		r.prepare(setting.after)
 	}
-	return output, true
+	return out, true
 }
 
 // settingOf returns the setting for the first command that contains its key.

@@ -14,17 +14,19 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // guarded is an inventory that protects its cluster with both etcd_clean and etcd_safeguard.
 var guarded = strings.Replace(labtest.ThreeHosts, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_clean: false\n        etcd_safeguard: true", 1)
 
 // tokens returns the distinct initial-cluster-token values in the hosts' configuration files.
-func tokens(t *testing.T, rig *scenarios.Rig, names ...string) []string {
+func tokens(t *testing.T, rig *rig.Rig, names ...string) []string {
 	t.Helper()
 	var all []string
 	for _, name := range names {
@@ -44,8 +46,8 @@ func TestSafeguardTable(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	hosts := []string{h10, h11, h12}
-	rig := labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(guarded), Spares: []string{h13}, Mounts: []string{config.DefaultDataDir}})
-	g := labtest.On(rig)
+	rg := labtest.BuildSpec(t, rig.Spec{Inventory: []byte(guarded), Spares: []string{h13}, Mounts: []string{config.DefaultDataDir}})
+	g := labtest.On(rg)
 	var token string
 	var id uint64
 	yes, no := new(true), new(false)
@@ -63,103 +65,103 @@ func TestSafeguardTable(t *testing.T) {
 			{nil, no, "etcd_clean"},
 			{no, no, "etcd_clean"},
 		} {
-			r := g.Refused(t, sop.DestroyCluster{Clean: c.clean, Safeguard: c.safeguard, Stamp: stamp}, c.by)
+			r := g.Refused(t, procedure.DestroyCluster{Clean: c.clean, Safeguard: c.safeguard, Stamp: stamp}, c.by)
 			require.Contains(t, r.Hint, "for one run")
 		}
 	}
 
 	labtest.Chain(t, "create: etcd nowhere, cut off twice, gone on", func(t *testing.T) {
-		g.Unchanged(t, sop.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
-		g.Unchanged(t, sop.PurgeCluster{})
+		g.Unchanged(t, procedure.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
+		g.Unchanged(t, procedure.PurgeCluster{})
 		first := labtest.CreateWithNewToken(t, nil, nil)
 		token = first.Token
-		_, err := labtest.Run(t, rig, first, labtest.StoppedAt("start etcd"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
-		require.Equal(t, []string{token}, tokens(t, rig, hosts...))
-		_, err = labtest.Run(t, rig, labtest.CreateWithNewToken(t, nil, nil), labtest.StoppedAt("set initial-cluster-state to existing"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
-		res := labtest.MustRun(t, rig, labtest.CreateWithNewToken(t, nil, nil))
+		_, err := labtest.Run(t, rg, first, labtest.StoppedAt("start etcd"))
+		require.ErrorIs(t, err, plan.ErrInterrupted)
+		require.Equal(t, []string{token}, tokens(t, rg, hosts...))
+		_, err = labtest.Run(t, rg, labtest.CreateWithNewToken(t, nil, nil), labtest.StoppedAt("set initial-cluster-state to existing"))
+		require.ErrorIs(t, err, plan.ErrInterrupted)
+		res := labtest.MustRun(t, rg, labtest.CreateWithNewToken(t, nil, nil))
 		require.Nil(t, res.Plan.Consent, "nothing is lost")
-		require.Equal(t, []string{token}, tokens(t, rig, hosts...), "it went on with what was begun")
+		require.Equal(t, []string{token}, tokens(t, rg, hosts...), "it went on with what was begun")
 		require.Equal(t, hosts, labtest.Voters(res.View))
 		id = res.View.ClusterID()
 		g.Known = nil
 	})
 	labtest.Chain(t, "create: healthy and as described", func(t *testing.T) {
-		for _, p := range []sop.CreateCluster{labtest.CreateWithNewToken(t, nil, nil), labtest.CreateWithNewToken(t, no, yes), labtest.CreateWithNewToken(t, nil, no)} {
+		for _, p := range []procedure.CreateCluster{labtest.CreateWithNewToken(t, nil, nil), labtest.CreateWithNewToken(t, no, yes), labtest.CreateWithNewToken(t, nil, no)} {
 			g.Unchanged(t, p)
 		}
 	})
 	labtest.Chain(t, "create: healthy, and a rebuild is asked for", func(t *testing.T) {
 		g.Refused(t, labtest.CreateWithNewToken(t, yes, nil), "etcd_safeguard")
-		var asked sop.Consent
+		var asked plan.Consent
 		r := g.Refused(t, labtest.CreateWithNewToken(t, yes, no), "consent", labtest.WithoutConsent(&asked))
 		require.Contains(t, r.Found, "etcd", "a cluster's name is no consent")
-		require.Equal(t, sop.ID(id), asked.Code)
+		require.Equal(t, view.ID(id), asked.Code)
 		shown := strings.Join(asked.Shown, "\n")
-		require.Contains(t, shown, rig.Inventory())
+		require.Contains(t, shown, rg.Inventory())
 		require.Contains(t, shown, "https://"+h12+":2380")
 		require.Contains(t, shown, "keys: ")
-		g.Refused(t, labtest.CreateWithNewToken(t, yes, no), "consent", func(o *scenarios.Operator) { o.Runner.Agree = nil })
+		g.Refused(t, labtest.CreateWithNewToken(t, yes, no), "consent", func(o *rig.Operator) { o.Runner.Agree = nil })
 	})
 	labtest.Chain(t, "destroy: protected", bothRefuse)
 	labtest.Chain(t, "one member has crashed", func(t *testing.T) {
-		g.Change(func() { labtest.Crash(t, rig, h12) })
+		g.Change(func() { labtest.Crash(t, rg, h12) })
 		g.Refused(t, labtest.CreateWithNewToken(t, nil, nil), "etcd_safeguard")
 		g.Refused(t, labtest.CreateWithNewToken(t, nil, no), "etcd_clean")
 	})
 	labtest.Chain(t, "all members have crashed", func(t *testing.T) {
-		g.Change(func() { labtest.Crash(t, rig, h10); labtest.Crash(t, rig, h11) })
+		g.Change(func() { labtest.Crash(t, rg, h10); labtest.Crash(t, rg, h11) })
 		r := g.Refused(t, labtest.CreateWithNewToken(t, nil, nil), "etcd_safeguard")
 		for _, name := range hosts {
 			require.Contains(t, r.Found, name, "its log is on disk")
 		}
 		g.Refused(t, labtest.CreateWithNewToken(t, yes, nil), "etcd_safeguard")
 		g.Refused(t, labtest.CreateWithNewToken(t, nil, no), "etcd_clean")
-		g.Refused(t, sop.DestroyCluster{Stamp: stamp}, "etcd_safeguard")
-		g.Refused(t, sop.DestroyCluster{Safeguard: no, Stamp: stamp}, "etcd_clean")
-		var asked sop.Consent
+		g.Refused(t, procedure.DestroyCluster{Stamp: stamp}, "etcd_safeguard")
+		g.Refused(t, procedure.DestroyCluster{Safeguard: no, Stamp: stamp}, "etcd_clean")
+		var asked plan.Consent
 		g.Refused(t, labtest.CreateWithNewToken(t, yes, no), "consent", labtest.WithoutConsent(&asked))
-		require.Equal(t, sop.ID(id), asked.Code, "read from the logs")
+		require.Equal(t, view.ID(id), asked.Code, "read from the logs")
 	})
 	labtest.Chain(t, "create: rebuilt after consent", func(t *testing.T) {
-		res := labtest.MustRun(t, rig, labtest.CreateWithNewToken(t, yes, no))
+		res := labtest.MustRun(t, rg, labtest.CreateWithNewToken(t, yes, no))
 		require.NotNil(t, res.Plan.Consent)
 		require.NotEqual(t, id, res.View.ClusterID(), "another cluster")
-		require.NotEqual(t, []string{token}, tokens(t, rig, hosts...), "another token")
+		require.NotEqual(t, []string{token}, tokens(t, rg, hosts...), "another token")
 		for _, name := range hosts {
-			aside := labtest.Facts(t, rig, name).Dirs[config.DefaultDataDir].Aside
+			aside := labtest.Facts(t, rg, name).Dirs[config.DefaultDataDir].Aside
 			require.Len(t, aside, 1)
-			_, err := os.Stat(filepath.Join(rig.Lab.Root(name), aside[0].Path, "member", "wal"))
+			_, err := os.Stat(filepath.Join(rg.Lab.Root(name), aside[0].Path, "member", "wal"))
 			require.NoError(t, err, "the data was kept, beneath the mount point")
 		}
-		token, id = tokens(t, rig, hosts...)[0], res.View.ClusterID()
-		labtest.RequireConsistent(t, rig)
+		token, id = tokens(t, rg, hosts...)[0], res.View.ClusterID()
+		labtest.RequireConsistent(t, rg)
 		g.Known = nil
 	})
 	labtest.Chain(t, "create: former data on a newcomer", func(t *testing.T) {
-		aside := labtest.Facts(t, rig, h12).Dirs[config.DefaultDataDir].Aside[0].Path
+		aside := labtest.Facts(t, rg, h12).Dirs[config.DefaultDataDir].Aside[0].Path
 		g.Change(func() {
-			dir := filepath.Join(rig.Lab.Root(h13), config.DefaultDataDir)
+			dir := filepath.Join(rg.Lab.Root(h13), config.DefaultDataDir)
 			require.NoError(t, os.MkdirAll(dir, 0o700))
-			require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(rig.Lab.Root(h12), aside))))
+			require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(rg.Lab.Root(h12), aside))))
 		})
-		r := g.Refused(t, sop.AddMember{Host: h13}, "blank-host")
+		r := g.Refused(t, procedure.AddMember{Host: h13}, "blank-host")
 		require.Contains(t, r.Hint, "purgeHost "+h13)
-		require.NotContains(t, r.Found, sop.ID(id))
-		labtest.MustRun(t, rig, sop.PurgeHost{Host: h13})
+		require.NotContains(t, r.Found, view.ID(id))
+		labtest.MustRun(t, rg, procedure.PurgeHost{Host: h13})
 		g.Known = nil
 	})
 	labtest.Chain(t, "destroy: after consent", func(t *testing.T) {
-		var asked sop.Consent
-		p := sop.DestroyCluster{Clean: yes, Safeguard: no, Stamp: sop.Stamp(time.Now().Add(time.Second))}
+		var asked plan.Consent
+		p := procedure.DestroyCluster{Clean: yes, Safeguard: no, Stamp: plan.Stamp(time.Now().Add(time.Second))}
 		g.Refused(t, p, "consent", labtest.WithoutConsent(&asked))
-		require.Equal(t, sop.ID(id), asked.Code)
-		before := snapshots(t, rig)
-		labtest.MustRun(t, rig, p)
-		require.Greater(t, len(snapshots(t, rig)), len(before), "there was a quorum, so what was there was saved")
+		require.Equal(t, view.ID(id), asked.Code)
+		before := snapshots(t, rg)
+		labtest.MustRun(t, rg, p)
+		require.Greater(t, len(snapshots(t, rg)), len(before), "there was a quorum, so what was there was saved")
 		for _, name := range hosts {
-			f := labtest.Facts(t, rig, name)
+			f := labtest.Facts(t, rg, name)
 			require.False(t, f.Units[config.UnitName].Runs())
 			require.NotEqual(t, "enabled", f.Units[config.UnitName].Enabled)
 			d := f.Dirs[config.DefaultDataDir]
@@ -167,24 +169,24 @@ func TestSafeguardTable(t *testing.T) {
 			require.Len(t, d.Aside, 2)
 		}
 		g.Known = nil
-		g.Unchanged(t, sop.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
+		g.Unchanged(t, procedure.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
 	})
 	labtest.Chain(t, "create: after a destroy", func(t *testing.T) {
-		res := labtest.MustRun(t, rig, labtest.CreateWithNewToken(t, nil, nil))
+		res := labtest.MustRun(t, rg, labtest.CreateWithNewToken(t, nil, nil))
 		require.Nil(t, res.Plan.Consent)
 		require.NotEqual(t, id, res.View.ClusterID())
-		require.NotEqual(t, []string{token}, tokens(t, rig, hosts...))
+		require.NotEqual(t, []string{token}, tokens(t, rg, hosts...))
 		id = res.View.ClusterID()
 		g.Known = nil
 	})
 	labtest.Chain(t, "purge: asks neither, but for consent", func(t *testing.T) {
-		var asked sop.Consent
-		g.Refused(t, sop.PurgeCluster{}, "consent", labtest.WithoutConsent(&asked))
+		var asked plan.Consent
+		g.Refused(t, procedure.PurgeCluster{}, "consent", labtest.WithoutConsent(&asked))
 		require.Equal(t, "delete", asked.Verb)
-		require.Equal(t, sop.ID(id), asked.Code)
-		labtest.MustRun(t, rig, sop.PurgeCluster{})
+		require.Equal(t, view.ID(id), asked.Code)
+		labtest.MustRun(t, rg, procedure.PurgeCluster{})
 		for _, name := range hosts {
-			f := labtest.Facts(t, rig, name)
+			f := labtest.Facts(t, rg, name)
 			require.False(t, f.Units[config.UnitName].Runs())
 			for _, dir := range []string{config.DefaultDataDir, config.ConfDir} {
 				require.Empty(t, f.Dirs[dir].Entries)
@@ -195,11 +197,11 @@ func TestSafeguardTable(t *testing.T) {
 			}
 		}
 		g.Known = nil
-		g.Unchanged(t, sop.PurgeCluster{})
+		g.Unchanged(t, procedure.PurgeCluster{})
 	})
 }
 
-func snapshots(t *testing.T, rig *scenarios.Rig) []string {
+func snapshots(t *testing.T, rig *rig.Rig) []string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(rig.State(), "snapshots", "*.db"))
 	require.NoError(t, err)

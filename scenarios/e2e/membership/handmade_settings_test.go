@@ -9,8 +9,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Members that are configured by variables, a drop-in and flags, on real etcd.
@@ -33,25 +34,25 @@ func TestSettingsOfAHandmadeCluster(t *testing.T) {
 			rootFile(dropIns+"/metrics.conf", "[Service]\nEnvironment=ETCD_LISTEN_METRICS_URLS=http://"+h+":2381\n"),
 			host.Systemctl{Verb: host.Enable, Unit: "etcd.service"}, host.Systemctl{Verb: host.Start, Unit: "etcd.service", NoBlock: true})
 	}
-	awaitThree(t, func() sop.View {
+	awaitThree(t, func() view.View {
 		o := rig.Operator("look")
 		defer o.Site.Close()
 		plainly(rig)(o)
-		v, err := o.Site.Observe(t.Context(), sop.Scope{})
+		v, err := o.Site.Observe(t.Context(), view.Scope{})
 		require.NoError(t, err)
 		return v
 	})
 
 	// systemd has not read the drop-in yet, and the restart would make it do so.
 	labtest.Act(t, rig, h12, rootFile(dropIns+"/recovery.conf", "[Service]\nEnvironmentFile=/etc/recovery\n"), rootFile("/etc/recovery", "ETCD_FORCE_NEW_CLUSTER=true\n"))
-	res, err := labtest.Run(t, rig, sop.Restart{Since: time.Now()}, plainly(rig))
+	res, err := labtest.Run(t, rig, procedure.Restart{Since: time.Now()}, plainly(rig))
 	require.ErrorContains(t, err, "safe-settings on "+h12+": force-new-cluster is set in /etc/recovery")
 	require.False(t, res.Changed)
 	labtest.Act(t, rig, h12, host.RemoveFile{Path: dropIns + "/recovery.conf"})
 
-	_, err = labtest.Run(t, rig, sop.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, plainly(rig))
+	_, err = labtest.Run(t, rig, procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, plainly(rig))
 	require.NoError(t, err)
-	_, err = labtest.Run(t, rig, sop.AddMember{Host: h13}, plainly(rig))
+	_, err = labtest.Run(t, rig, procedure.AddMember{Host: h13}, plainly(rig))
 	require.NoError(t, err)
 	metrics := "http://" + h13 + ":2381/health"
 	facts, err := rig.Lab.Host(h13).Look(t.Context(), host.Question{Files: []string{conf, key}, HTTP: []string{metrics}})

@@ -15,12 +15,16 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // debianUnit is the unit file of Debian's etcd-server package, without its comments.
@@ -85,11 +89,11 @@ ETCD_QUOTA_BACKEND_BYTES=4294967296
 }
 
 // plainly returns an option that dials members without TLS.
-func plainly(rig *scenarios.Rig) labtest.Option {
-	dial := rig.Lab.DialContext(embedded.Admin)
-	return func(o *scenarios.Operator) {
-		o.Site.Dial = func(_ context.Context, endpoint string) (sop.Etcd, error) {
-			return sop.DialMember(clientv3.Config{DialTimeout: 2 * time.Second}, endpoint, dial)
+func plainly(rg *rig.Rig) labtest.Option {
+	dial := rg.Lab.DialContext(embedded.Admin)
+	return func(o *rig.Operator) {
+		o.Site.Dial = func(_ context.Context, endpoint string) (observe.Etcd, error) {
+			return observe.DialMember(clientv3.Config{DialTimeout: 2 * time.Second}, endpoint, dial)
 		}
 	}
 }
@@ -107,26 +111,26 @@ func TestHandmadeCluster(t *testing.T) {
 			host.MakeDir{Path: "/var/lib/etcd/default", Owner: "etcd", Group: "etcd", Mode: 0o700},
 			host.Systemctl{Verb: host.Enable, Unit: "etcd.service"}, host.Systemctl{Verb: host.Start, Unit: "etcd.service", NoBlock: true})
 	}
-	look := func() sop.View {
+	look := func() view.View {
 		t.Helper()
 		o := rig.Operator("look")
 		defer o.Site.Close()
 		plainly(rig)(o)
-		v, err := o.Site.Observe(t.Context(), sop.Scope{AllHosts: true})
+		v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true})
 		require.NoError(t, err)
 		return v
 	}
 	awaitThree(t, look)
 
-	report := sop.ReportOf(look())
-	require.Len(t, report.Members, 3)
-	for _, m := range report.Members {
+	rep := report.ReportOf(look())
+	require.Len(t, rep.Members, 3)
+	for _, m := range rep.Members {
 		require.Equal(t, names[m.Host], m.Name)
 		require.Equal(t, "active, enabled", m.Unit)
 	}
-	require.Empty(t, report.Findings)
+	require.Empty(t, rep.Findings)
 
-	res, err := labtest.Run(t, rig, sop.AddMember{Host: h13}, plainly(rig))
+	res, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, plainly(rig))
 	require.NoError(t, err)
 	require.Len(t, res.View.Voters(), 4)
 	m, ok := res.View.At(h13)
@@ -154,7 +158,7 @@ func TestHandmadeCluster(t *testing.T) {
 	// On the existing members, only the member list and the cluster state have changed.
 	want := strings.Replace(environment("beta", h11, initial+",prod-4=http://10.10.10.13:2380"), `STATE="new"`, `STATE="existing"`, 1)
 	require.Equal(t, want, string(files(h11, "/etc/default/etcd")["/etc/default/etcd"].Content))
-	require.Empty(t, sop.ReportOf(look()).Findings[1:], "but for the even number of voters")
+	require.Empty(t, report.ReportOf(look()).Findings[1:], "but for the even number of voters")
 
 	// Remove one member that Debian's package set up, and the one that etcdrill set up.
 	for _, name := range []string{h10, h13} {
@@ -173,13 +177,13 @@ func TestHandmadeCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, f.Dirs["/var/lib/etcd/default"].Aside, 1)
 		if name == h10 {
-			_, err = labtest.Run(t, rig, sop.AddMember{Host: h10}, plainly(rig))
+			_, err = labtest.Run(t, rig, procedure.AddMember{Host: h10}, plainly(rig))
 			require.NoError(t, err, "it comes back under the package's unit")
 			require.Contains(t, labtest.UnitOf(t, rig, h10).Path, "/lib/systemd/system/etcd.service")
 		}
 	}
 	require.Equal(t, []string{h10, h11, h12}, labtest.Voters(look()))
-	for _, f := range sop.ReportOf(look()).Findings {
+	for _, f := range report.ReportOf(look()).Findings {
 		require.Contains(t, f, "set aside on ")
 	}
 }
@@ -193,8 +197,8 @@ func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 	labtest.Act(t, rig, h10, rootFile("/etc/systemd/system/etcd.service", unit), rootFile("/etc/default/etcd", env),
 		host.MakeDir{Path: "/var/lib/etcd/default", Owner: "etcd", Group: "etcd", Mode: 0o700},
 		host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
-	_, err := labtest.Run(t, rig, sop.AddMember{Host: h13}, plainly(rig))
-	var r *sop.Refusal
+	_, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, plainly(rig))
+	var r *plan.Refusal
 	require.ErrorAs(t, err, &r)
 	require.Equal(t, "plain-unit", r.Safeguard)
 	require.Contains(t, r.Found, "initial-cluster-state would be new instead of existing")
@@ -218,7 +222,7 @@ func TestHandmadeOptions(t *testing.T) {
 		host.Systemctl{Verb: host.Enable, Unit: "etcd.service"}, host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
 
 	_, err := labtest.Run(t, rig, labtest.Upgrade("3.6.18"), plainly(rig))
-	var r *sop.Refusal
+	var r *plan.Refusal
 	require.ErrorAs(t, err, &r)
 	require.Equal(t, "options-known", r.Safeguard)
 	require.Contains(t, r.Found, "enable-v2")
@@ -305,21 +309,21 @@ func TestHandmadeYAMLWithTLS(t *testing.T) {
 			put("/etc/etcd-prod.yml", []byte(handmadeConf(name, h, initial)), 0o640), put("/etc/systemd/system/etcd-prod.service", []byte(handmadeUnit), 0o644),
 			host.Systemctl{Verb: host.DaemonReload}, host.Systemctl{Verb: host.Enable, Unit: "etcd-prod.service"}, host.Systemctl{Verb: host.Start, Unit: "etcd-prod.service", NoBlock: true})
 	}
-	look := func() sop.View {
+	look := func() view.View {
 		t.Helper()
 		o := rig.Operator("look")
 		defer o.Site.Close()
-		v, err := o.Site.Observe(t.Context(), sop.Scope{AllHosts: true})
+		v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true})
 		require.NoError(t, err)
 		return v
 	}
 	awaitThree(t, look)
-	for _, m := range sop.ReportOf(look()).Members {
+	for _, m := range report.ReportOf(look()).Members {
 		require.Equal(t, names[m.Host], m.Name)
 		require.Equal(t, "active, enabled", m.Unit)
 	}
 
-	_, err = labtest.Run(t, rig, sop.AddMember{Host: h13})
+	_, err = labtest.Run(t, rig, procedure.AddMember{Host: h13})
 	require.NoError(t, err)
 	files := func(h string, paths ...string) map[string]host.File {
 		t.Helper()
@@ -359,7 +363,7 @@ func TestHandmadeYAMLWithTLS(t *testing.T) {
 }
 
 // awaitThree waits until three voters are alive and one of them is the leader.
-func awaitThree(t *testing.T, look func() sop.View) {
+func awaitThree(t *testing.T, look func() view.View) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		v := look()

@@ -18,11 +18,12 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 var (
@@ -52,32 +53,32 @@ func victims() map[string]victim {
 		"createCluster": {
 			args: words("createCluster"),
 			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.MustRun(t, g.Rig, sop.PurgeCluster{})
+				labtest.MustRun(t, g.Rig, procedure.PurgeCluster{})
 				require.NoError(t, os.RemoveAll(filepath.Join(filepath.Dir(g.Inventory()), "files")))
 			},
 		},
 		"destroyCluster": {
 			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.MustRun(t, g.Rig, sop.PurgeCluster{})
+				labtest.MustRun(t, g.Rig, procedure.PurgeCluster{})
 				labtest.EnsureCluster(t, g)
 			},
 			args: func(t *testing.T, g *labtest.Cluster) []string {
-				return []string{"destroyCluster", "-confirm=" + sop.ID(labtest.Observe(t, g.Rig).ClusterID())}
+				return []string{"destroyCluster", "-confirm=" + view.ID(labtest.Observe(t, g.Rig).ClusterID())}
 			},
 		},
 		"restore": {
 			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.MustRun(t, g.Rig, sop.PurgeCluster{})
+				labtest.MustRun(t, g.Rig, procedure.PurgeCluster{})
 				labtest.MustRun(t, g.Rig, labtest.CreateWithNewToken(t, nil, nil))
 				g.PutKeys(t, h10, "/kept", 5)
 				file := filepath.Join(g.State(), "kept.db")
 				require.NoError(t, errors.Join(os.RemoveAll(file), os.RemoveAll(file+".json")))
-				labtest.MustRun(t, g.Rig, sop.Snapshot{File: file, Since: time.Now()})
+				labtest.MustRun(t, g.Rig, procedure.Snapshot{File: file, Since: time.Now()})
 				labtest.Crash(t, g.Rig, h10)
 				labtest.Crash(t, g.Rig, h12)
 			},
 			args: func(t *testing.T, g *labtest.Cluster) []string {
-				return []string{"restore", filepath.Join(g.State(), "kept.db"), "-confirm=" + sop.ID(labtest.Observe(t, g.Rig).ClusterID())}
+				return []string{"restore", filepath.Join(g.State(), "kept.db"), "-confirm=" + view.ID(labtest.Observe(t, g.Rig).ClusterID())}
 			},
 			after: func(t *testing.T, g *labtest.Cluster) {
 				for _, name := range []string{h10, h11, h12} {
@@ -96,7 +97,7 @@ func victims() map[string]victim {
 					require.NotEqual(t, string(f.Content), content)
 					labtest.Act(t, g.Rig, name, host.WriteFile{Path: path, Content: []byte(content), Owner: f.Owner, Group: f.Group, Mode: f.Mode})
 				}
-				stale(h10, config.EnvPath, ","+scenarios.Endpoints(h12)[0], "")
+				stale(h10, config.EnvPath, ","+rig.Endpoints(h12)[0], "")
 				stale(h11, config.ConfPath, ",etcd-3=https://"+h12+":2380", "")
 			},
 		},
@@ -117,12 +118,12 @@ func TestKilled(t *testing.T) {
 	for name, v := range victims() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rig := labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(labtest.ThreeHosts), Executable: exe})
-			g := labtest.On(rig)
+			rg := labtest.BuildSpec(t, rig.Spec{Inventory: []byte(labtest.ThreeHosts), Executable: exe})
+			g := labtest.On(rg)
 			v.prepare(t, g)
 			points := filepath.Join(t.TempDir(), "points")
 			undisturbed := operator(t, g, v, func(args []string) {
-				finish(t, g, scenarios.Command{Args: args, Env: map[string]string{"ETCDRILL_POINTS": points}})
+				finish(t, g, rig.Command{Args: args, Env: map[string]string{"ETCDRILL_POINTS": points}})
 			})
 			n := lines(t, points)
 			chosen := sample(n, seed, *killPoints)
@@ -149,12 +150,12 @@ func killAndResume(t *testing.T, g *labtest.Cluster, v victim, point int, want m
 	t.Helper()
 	v.prepare(t, g)
 	got := operator(t, g, v, func(args []string) {
-		o := labtest.RunCommand(t, g, scenarios.Command{Args: args, Kill: &scenarios.Kill{Point: point}})
+		o := labtest.RunCommand(t, g, rig.Command{Args: args, Kill: &rig.Kill{Point: point}})
 		killed = o.Killed
 		if !killed {
 			require.Zero(t, o.Status, "%s", o.Stderr)
 		}
-		finish(t, g, scenarios.Command{Args: args})
+		finish(t, g, rig.Command{Args: args})
 	})
 	require.Equal(t, want, got)
 	return killed
@@ -169,13 +170,13 @@ func operator(t *testing.T, g *labtest.Cluster, v victim, f func(args []string))
 		before := labtest.Voters(labtest.Observe(t, g.Rig))
 		dial, err := g.Dial("client")
 		require.NoError(t, err)
-		load, err := workload.Start(t.Context(), workload.Spec{Profile: workload.Profile{Clients: 2, Rate: labtest.Rate}, Prefix: "/load/" + fmt.Sprint(began.UnixNano()) + "/", Endpoints: workload.Fixed(scenarios.Endpoints(before...)...), Dial: dial}, nil)
+		load, err := workload.Start(t.Context(), workload.Spec{Profile: workload.Profile{Clients: 2, Rate: labtest.Rate}, Prefix: "/load/" + fmt.Sprint(began.UnixNano()) + "/", Endpoints: workload.Fixed(rig.Endpoints(before...)...), Dial: dial}, nil)
 		require.NoError(t, err)
 		f(args)
 		history, err := load.Stop()
 		require.NoError(t, err)
 		require.NotZero(t, history.Acked())
-		evidence, err := check.Collect(t.Context(), check.Query{Endpoints: scenarios.Endpoints(labtest.Voters(labtest.Observe(t, g.Rig))...), Dial: dial, History: history})
+		evidence, err := check.Collect(t.Context(), check.Query{Endpoints: rig.Endpoints(labtest.Voters(labtest.Observe(t, g.Rig))...), Dial: dial, History: history})
 		require.NoError(t, err)
 		lost, err := check.Lost(evidence)
 		require.NoError(t, err)
@@ -189,7 +190,7 @@ func operator(t *testing.T, g *labtest.Cluster, v victim, f func(args []string))
 	return left(t, g)
 }
 
-func finish(t *testing.T, g *labtest.Cluster, c scenarios.Command) {
+func finish(t *testing.T, g *labtest.Cluster, c rig.Command) {
 	t.Helper()
 	o := labtest.RunCommand(t, g, c)
 	require.Zero(t, o.Status, "%v:\n%s", c.Args, o.Stderr)

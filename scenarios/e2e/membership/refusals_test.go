@@ -17,13 +17,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 const infraHost = "10.10.10.9"
@@ -49,7 +51,7 @@ const threeAndInfra = `all:
 func TestRefusedNewcomers(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	rig := labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(labtest.ThreeHosts), Spares: []string{h13, h14, h15, h16, h17}})
+	rig := labtest.BuildSpec(t, rig.Spec{Inventory: []byte(labtest.ThreeHosts), Spares: []string{h13, h14, h15, h16, h17}})
 	g := labtest.On(rig)
 	labtest.MustRun(t, rig, labtest.Create("newcomers"))
 
@@ -71,7 +73,7 @@ func TestRefusedNewcomers(t *testing.T) {
 		{"has its peer port taken", h17, "blank-host", "port 2380 is in use"},
 	} {
 		labtest.Chain(t, "add host that "+c.name, func(t *testing.T) {
-			r := g.Refused(t, sop.AddMember{Host: c.host}, c.safeguard)
+			r := g.Refused(t, procedure.AddMember{Host: c.host}, c.safeguard)
 			require.Equal(t, c.host, r.Host)
 			require.Contains(t, r.Found, c.found)
 		})
@@ -84,14 +86,14 @@ func TestRefusedNewcomers(t *testing.T) {
 			conf := strings.Replace(string(labtest.Facts(t, rig, h14).Files[config.ConfPath].Content), "/data/etcd", "/data/other", 1)
 			labtest.Act(t, rig, h14, host.WriteFile{Path: config.ConfPath, Content: []byte(conf), Owner: "etcd", Group: "etcd", Mode: 0o644}, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 		})
-		r := g.Refused(t, sop.AddMember{Host: h14}, "blank-host")
+		r := g.Refused(t, procedure.AddMember{Host: h14}, "blank-host")
 		require.Contains(t, r.Found, "/data/other contains the data of member")
 	})
 	labtest.Chain(t, "purge a member", func(t *testing.T) {
-		g.Refused(t, sop.PurgeHost{Host: h12}, "no-member")
+		g.Refused(t, procedure.PurgeHost{Host: h12}, "no-member")
 	})
 	labtest.Chain(t, "add what is no host", func(t *testing.T) {
-		g.Refused(t, sop.AddMember{Host: "a b"}, "valid-host")
+		g.Refused(t, procedure.AddMember{Host: "a b"}, "valid-host")
 	})
 
 	// Removing a member.
@@ -112,17 +114,17 @@ func TestRefusedNewcomers(t *testing.T) {
 func TestRefusedInventories(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	rig := labtest.Build(t, labtest.ThreeHosts, h13, h14)
-	g := labtest.On(rig)
-	labtest.MustRun(t, rig, labtest.Create("inventories"))
+	rg := labtest.Build(t, labtest.ThreeHosts, h13, h14)
+	g := labtest.On(rg)
+	labtest.MustRun(t, rg, labtest.Create("inventories"))
 
 	// The inventory.
 	edited := func(f func(content []byte) []byte) labtest.Option {
-		content, err := os.ReadFile(rig.Inventory())
+		content, err := os.ReadFile(rg.Inventory())
 		require.NoError(t, err)
 		path := filepath.Join(t.TempDir(), "pigsty.yml")
 		require.NoError(t, os.WriteFile(path, f(content), 0o644))
-		return func(o *scenarios.Operator) { o.Site.Inventory = path }
+		return func(o *rig.Operator) { o.Site.Inventory = path }
 	}
 	labtest.Chain(t, "newcomer whose quota is below the members'", func(t *testing.T) {
 		less := edited(func(content []byte) []byte {
@@ -130,7 +132,7 @@ func TestRefusedInventories(t *testing.T) {
 			require.NoError(t, err)
 			return []byte(strings.Replace(string(content), "etcd_seq: 4", "etcd_seq: 4, etcd_quota_backend_bytes: 2147483648", 1))
 		})
-		r := g.Refused(t, sop.AddMember{Host: h13}, "quota", less)
+		r := g.Refused(t, procedure.AddMember{Host: h13}, "quota", less)
 		require.Contains(t, r.Found, "2147483648")
 		require.Equal(t, h13, r.Host)
 	})
@@ -142,35 +144,35 @@ func TestRefusedInventories(t *testing.T) {
 			require.NoError(t, err)
 			return content
 		})
-		for _, p := range []sop.Procedure{sop.AddMember{Host: h13}, labtest.Remove(h11), sop.ReloadConfig{}, sop.Restart{Since: time.Now()}} {
+		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h11), procedure.ReloadConfig{}, procedure.Restart{Since: time.Now()}} {
 			r := g.Refused(t, p, "inventory-agrees", stale)
 			require.Contains(t, r.Found, h12)
 			require.Contains(t, r.Found, h14)
 		}
 		g.Refused(t, labtest.Destroy(), "inventory-agrees", stale)
-		g.Refused(t, sop.CreateCluster{Token: "etcd-20260101T000000Z-stale", Stamp: "20260101T000000Z"}, "inventory-agrees", stale)
+		g.Refused(t, procedure.CreateCluster{Token: "etcd-20260101T000000Z-stale", Stamp: "20260101T000000Z"}, "inventory-agrees", stale)
 	})
 	labtest.Chain(t, "inventory with a fault", func(t *testing.T) {
 		faulty := edited(func(content []byte) []byte {
 			return []byte(strings.Replace(string(content), "etcd_seq: 2", "etcd_seq: 1", 1))
 		})
-		g.Refused(t, sop.AddMember{Host: h13}, "inventory-sound", faulty)
-		g.Refused(t, sop.Restart{Since: time.Now()}, "inventory-sound", faulty)
+		g.Refused(t, procedure.AddMember{Host: h13}, "inventory-sound", faulty)
+		g.Refused(t, procedure.Restart{Since: time.Now()}, "inventory-sound", faulty)
 	})
 	labtest.Chain(t, "inventory that cannot be written", func(t *testing.T) {
 		var path string
 		same := edited(func(content []byte) []byte { return content })
-		o := rig.Operator("plan")
+		o := rg.Operator("plan")
 		defer o.Site.Close()
 		same(o)
 		path = o.Site.Inventory
 		unwritable(t, filepath.Dir(path), func() {
-			r := g.Refused(t, sop.AddMember{Host: h13}, "inventory-writable", same)
+			r := g.Refused(t, procedure.AddMember{Host: h13}, "inventory-writable", same)
 			require.Contains(t, r.Hint, "-inventory=patch")
 			g.Refused(t, labtest.Remove(h12), "inventory-writable", same, labtest.Waiving("spare"))
 			// The inventory need not be writable if editing is turned off.
 			o.Site.Edit = "none"
-			plan, v, err := o.Runner.Explain(t.Context(), sop.AddMember{Host: h13})
+			plan, v, err := o.Runner.Explain(t.Context(), procedure.AddMember{Host: h13})
 			require.NoError(t, err)
 			require.Empty(t, plan.Objections(v))
 		})
@@ -180,16 +182,16 @@ func TestRefusedInventories(t *testing.T) {
 	labtest.Chain(t, "another cluster ID is remembered", func(t *testing.T) {
 		state := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(state, "cluster-id.etcd"), []byte("abcdef\n"), 0o600))
-		other := func(o *scenarios.Operator) { o.Site.State = state }
-		for _, p := range []sop.Procedure{sop.AddMember{Host: h13}, labtest.Remove(h12), sop.Restart{Since: time.Now()}, sop.Snapshot{File: filepath.Join(state, "s.db"), Since: time.Now()}} {
+		other := func(o *rig.Operator) { o.Site.State = state }
+		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: time.Now()}, procedure.Snapshot{File: filepath.Join(state, "s.db"), Since: time.Now()}} {
 			r := g.Refused(t, p, "remembered-cluster", other)
 			require.Contains(t, r.Found, "abcdef")
 		}
 	})
 	labtest.Chain(t, "no CA in files/pki", func(t *testing.T) {
-		none := func(o *scenarios.Operator) { o.Site.PKI = pki.Dir(t.TempDir()) }
-		g.Refused(t, sop.AddMember{Host: h13}, "ca", none)
-		r := g.Refused(t, sop.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", none)
+		none := func(o *rig.Operator) { o.Site.PKI = pki.Dir(t.TempDir()) }
+		g.Refused(t, procedure.AddMember{Host: h13}, "ca", none)
+		r := g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", none)
 		require.Contains(t, r.Hint, "files/pki")
 	})
 	labtest.Chain(t, "another CA in files/pki", func(t *testing.T) {
@@ -197,29 +199,29 @@ func TestRefusedInventories(t *testing.T) {
 		ca, err := pki.NewCA(rand.Reader, time.Now())
 		require.NoError(t, err)
 		require.NoError(t, dir.Save(ca))
-		other := func(o *scenarios.Operator) { o.Site.PKI = dir }
-		g.Refused(t, sop.AddMember{Host: h13}, "ca", other)
-		g.Refused(t, sop.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", other)
+		other := func(o *rig.Operator) { o.Site.PKI = dir }
+		g.Refused(t, procedure.AddMember{Host: h13}, "ca", other)
+		g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", other)
 	})
 
 	// Concurrent runs.
 	labtest.Chain(t, "another operator", func(t *testing.T) {
-		first := rig.Operator("first")
+		first := rg.Operator("first")
 		defer first.Site.Close()
-		first.Runner.Agree = func(sop.Consent) error { return nil }
+		first.Runner.Agree = func(plan.Consent) error { return nil }
 		reached, goOn := make(chan struct{}), make(chan struct{})
 		ended := make(chan error, 1)
-		first.Runner.Journal = sop.JournalFunc(func(r sop.Record) error {
-			if r.State == sop.Recorded {
+		first.Runner.Journal = journal.JournalFunc(func(r journal.Record) error {
+			if r.State == journal.Recorded {
 				close(reached)
 				<-goOn
-				return sop.ErrInterrupted
+				return plan.ErrInterrupted
 			}
 			return nil
 		})
 		g.Change(func() {
 			go func() {
-				_, err := first.Runner.Do(t.Context(), sop.Restart{Since: time.Now()})
+				_, err := first.Runner.Do(t.Context(), procedure.Restart{Since: time.Now()})
 				ended <- err
 			}()
 			select {
@@ -228,11 +230,11 @@ func TestRefusedInventories(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		r := g.Refused(t, sop.AddMember{Host: h13}, "lock")
+		r := g.Refused(t, procedure.AddMember{Host: h13}, "lock")
 		require.Contains(t, r.Found, "operator@admin")
 		require.Contains(t, r.Found, "restart")
 		close(goOn)
-		require.ErrorIs(t, <-ended, sop.ErrInterrupted)
+		require.ErrorIs(t, <-ended, plan.ErrInterrupted)
 		g.Known = nil
 	})
 
@@ -249,7 +251,7 @@ func TestRefusedWithoutHosts(t *testing.T) {
 
 	labtest.Chain(t, "infra host without power", func(t *testing.T) {
 		g.Change(func() { require.NoError(t, rig.Lab.Power(t.Context(), infraHost, false)) })
-		r := g.Refused(t, sop.AddMember{Host: h13}, "references-reachable")
+		r := g.Refused(t, procedure.AddMember{Host: h13}, "references-reachable")
 		require.Equal(t, infraHost, r.Host)
 		g.Refused(t, labtest.Remove(h12), "references-reachable", labtest.Waiving("spare"))
 		g.Change(func() { require.NoError(t, rig.Lab.Power(t.Context(), infraHost, true)) })
@@ -257,13 +259,13 @@ func TestRefusedWithoutHosts(t *testing.T) {
 	labtest.Chain(t, "member without power", func(t *testing.T) {
 		g.Change(func() { require.NoError(t, rig.Lab.Power(t.Context(), h12, false)) })
 		stamp := "20260101T000000Z"
-		for _, p := range []sop.Procedure{sop.DestroyCluster{Stamp: stamp}, sop.PurgeCluster{}, sop.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-off", Stamp: stamp}} {
+		for _, p := range []plan.Procedure{procedure.DestroyCluster{Stamp: stamp}, procedure.PurgeCluster{}, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-off", Stamp: stamp}} {
 			r := g.Refused(t, p, "unreachable")
 			require.Equal(t, h12, r.Host)
 			require.NotEmpty(t, r.Risk, "this one can be waived")
 		}
-		g.Refused(t, sop.PurgeHost{Host: h12}, "no-member")
-		r := g.Refused(t, sop.ReloadConfig{Restart: true, Since: time.Now()}, "references-reachable")
+		g.Refused(t, procedure.PurgeHost{Host: h12}, "no-member")
+		r := g.Refused(t, procedure.ReloadConfig{Restart: true, Since: time.Now()}, "references-reachable")
 		require.Equal(t, h12, r.Host)
 	})
 }
@@ -274,19 +276,19 @@ func TestRefusedVotes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	// A WAL on a separate disk is also set aside.
-	rig := labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(strings.Replace(labtest.ThreeHosts, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_wal_dir: "+labtest.WALDir, 1)),
+	rig := labtest.BuildSpec(t, rig.Spec{Inventory: []byte(strings.Replace(labtest.ThreeHosts, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_wal_dir: "+labtest.WALDir, 1)),
 		Spares: []string{h13}, Mounts: []string{config.DefaultDataDir, labtest.WALDir}})
 	g := labtest.On(rig)
 	labtest.MustRun(t, rig, labtest.Create("votes"))
 	g.Change(func() { labtest.Crash(t, rig, h12) })
 
-	r := g.Refused(t, sop.AddMember{Host: h13}, "votes", labtest.Waiving("voters-answer"))
+	r := g.Refused(t, procedure.AddMember{Host: h13}, "votes", labtest.Waiving("voters-answer"))
 	require.Contains(t, r.Hint, "removeMember "+h12)
 	for _, living := range []string{h10, h11} {
 		r := g.Refused(t, labtest.Remove(living), "votes", labtest.Waiving("spare", "voters-answer"))
 		require.Contains(t, r.Hint, "removeMember "+h12)
 	}
-	g.Refused(t, sop.Restart{Since: time.Now()}, "voters-answer")
+	g.Refused(t, procedure.Restart{Since: time.Now()}, "voters-answer")
 
 	res := labtest.MustRun(t, rig, labtest.Remove(h12))
 	require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
@@ -308,7 +310,7 @@ func TestRefusedVotes(t *testing.T) {
 }
 
 // occupy starts another process that listens on a port of a host.
-func occupy(t *testing.T, rig *scenarios.Rig, name, port string) (release func()) {
+func occupy(t *testing.T, rig *rig.Rig, name, port string) (release func()) {
 	t.Helper()
 	exe, err := os.Executable()
 	require.NoError(t, err)
@@ -372,7 +374,7 @@ func TestPending(t *testing.T) {
 
 	others := func(t *testing.T) {
 		t.Helper()
-		for _, p := range []sop.Procedure{sop.AddMember{Host: h14}, labtest.Remove(h12), sop.Restart{Since: time.Now()}} {
+		for _, p := range []plan.Procedure{procedure.AddMember{Host: h14}, labtest.Remove(h12), procedure.Restart{Since: time.Now()}} {
 			r := g.Refused(t, p, "nothing-pending", labtest.Waiving("inventory-agrees"))
 			require.Equal(t, h13, r.Host)
 			require.Contains(t, r.Hint, "removeMember "+h13)
@@ -395,15 +397,15 @@ func TestPending(t *testing.T) {
 		g.Known = nil
 	})
 	labtest.Chain(t, "learner that runs", func(t *testing.T) {
-		_, err := labtest.Run(t, rig, sop.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
+		_, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
+		require.ErrorIs(t, err, plan.ErrInterrupted)
 		g.Known = nil
 		v := labtest.Observe(t, rig)
 		require.Len(t, v.Learners(), 1)
 		others(t)
 	})
 	labtest.Chain(t, "the same host goes on", func(t *testing.T) {
-		res := labtest.MustRun(t, rig, sop.AddMember{Host: h13})
+		res := labtest.MustRun(t, rig, procedure.AddMember{Host: h13})
 		require.Equal(t, []string{h10, h11, h12, h13}, labtest.Voters(res.View))
 		g.Known = nil
 	})
@@ -462,8 +464,8 @@ func TestAlarms(t *testing.T) {
 
 	labtest.Chain(t, "raised by a learner that is given up", func(t *testing.T) {
 		g.Ask(t, []string{h10, h11, h12}, func(ctx context.Context, c *clientv3.Client) { require.NoError(t, put(ctx, c, 4)) })
-		_, err := labtest.Run(t, rig, sop.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
-		require.ErrorIs(t, err, sop.ErrInterrupted)
+		_, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
+		require.ErrorIs(t, err, plan.ErrInterrupted)
 		// Lower the learner's quota by hand. No procedure would do this.
 		conf := string(labtest.Facts(t, rig, h13).Files[config.ConfPath].Content)
 		small := strings.Replace(conf, fmt.Sprint(quota), fmt.Sprint(1<<20), 1)
@@ -477,14 +479,14 @@ func TestAlarms(t *testing.T) {
 			})
 		})
 		alarmed(t)
-		g.Refused(t, sop.AddMember{Host: h13}, "no-alarm") // even resuming the add is refused
+		g.Refused(t, procedure.AddMember{Host: h13}, "no-alarm") // even resuming the add is refused
 		res := labtest.MustRun(t, rig, labtest.Remove(h13))
 		require.Equal(t, []string{h10, h11, h12}, labtest.Voters(res.View))
 		require.Empty(t, res.View.Learners())
 		g.Known = nil
 	})
 	labtest.Chain(t, "left behind by it", func(t *testing.T) {
-		g.Refused(t, sop.AddMember{Host: h13}, "no-alarm")
+		g.Refused(t, procedure.AddMember{Host: h13}, "no-alarm")
 		disarm(t)
 	})
 	labtest.Chain(t, "raised by a full quota", func(t *testing.T) {
@@ -494,7 +496,7 @@ func TestAlarms(t *testing.T) {
 		})
 		alarmed(t)
 		now := time.Now()
-		for _, p := range []sop.Procedure{sop.AddMember{Host: h13}, labtest.Remove(h12), sop.Restart{Since: now}, sop.ReloadConfig{Restart: true, Since: now}} {
+		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Restart: true, Since: now}} {
 			r := g.Refused(t, p, "no-alarm", labtest.Waiving("spare"))
 			require.Contains(t, r.Found, "NOSPACE")
 			require.Contains(t, r.Hint, "disarm")
@@ -502,7 +504,7 @@ func TestAlarms(t *testing.T) {
 	})
 	labtest.Chain(t, "full again as soon as it is disarmed", func(t *testing.T) {
 		disarm(t)
-		r := g.Refused(t, sop.AddMember{Host: h13}, "quota-headroom")
+		r := g.Refused(t, procedure.AddMember{Host: h13}, "quota-headroom")
 		require.Contains(t, r.Found, fmt.Sprint(quota))
 	})
 }
@@ -542,7 +544,7 @@ func TestTwoClusters(t *testing.T) {
 		return len(ids) == 2
 	})
 	now := time.Now()
-	for _, p := range []sop.Procedure{sop.AddMember{Host: h13}, labtest.Remove(h11), labtest.Remove(h12), sop.Restart{Since: now}, sop.ReloadConfig{Only: []string{"etcd.conf"}, Restart: true, Since: now}} {
+	for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h11), labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Only: []string{"etcd.conf"}, Restart: true, Since: now}} {
 		r := g.Refused(t, p, "one-cluster", labtest.Waiving("voters-answer", "spare"))
 		require.Equal(t, h12, r.Host)
 		require.Contains(t, r.Found, "cluster ID mismatch")

@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
 const (
@@ -43,14 +44,14 @@ func TestProceduresLeaveTheOtherMemberOnAWitnessAlone(t *testing.T) {
 	labtest.MustRun(t, rig, labtest.CreateWithNewToken(t, nil, nil))
 	startOtherMember(t, rig)
 	before := otherMemberState(t, rig)
-	run := func(p sop.Procedure, options ...labtest.Option) {
+	run := func(p plan.Procedure, options ...labtest.Option) {
 		t.Helper()
 		labtest.MustRun(t, rig, p, options...)
 		require.Equal(t, before, otherMemberState(t, rig), "after %s", p)
 	}
-	add := sop.AddMember{Host: labtest.Host11 + "," + witness}
+	add := procedure.AddMember{Host: labtest.Host11 + "," + witness}
 
-	refusal := labtest.RefusedBy(t, rig, sop.AddMember{Host: witness}, "blank-host")
+	refusal := labtest.RefusedBy(t, rig, procedure.AddMember{Host: witness}, "blank-host")
 	require.Contains(t, refusal.Hint, "etcd_systemd_unit")
 	require.NotContains(t, refusal.Hint, "purgeHost")
 
@@ -61,34 +62,34 @@ func TestProceduresLeaveTheOtherMemberOnAWitnessAlone(t *testing.T) {
 	setWitnessVariables(t, rig, witnessVariables)
 	run(add)
 	require.Len(t, labtest.Observe(t, rig).LivingVoters(), 3)
-	run(sop.InstallClientEnv{})
-	run(sop.RotateCerts{Since: time.Now()})
+	run(procedure.InstallClientEnv{})
+	run(procedure.RotateCerts{Since: time.Now()})
 
 	backup := filepath.Join(t.TempDir(), "backup.db")
-	run(sop.Snapshot{File: backup})
+	run(procedure.Snapshot{File: backup})
 	run(labtest.Restore(t, backup), labtest.Waiving("living-quorum"))
 
 	run(labtest.Remove(witness), labtest.Waiving("spare"))
 	setWitnessVariables(t, rig, "") // as if they had left the inventory with its entry
 	run(labtest.Remove(witness))
-	labtest.RefusedBy(t, rig, sop.AddMember{Host: witness}, "shared-host")
-	run(sop.PurgeHost{Host: witness})
+	labtest.RefusedBy(t, rig, procedure.AddMember{Host: witness}, "shared-host")
+	run(procedure.PurgeHost{Host: witness})
 
 	setWitnessVariables(t, rig, witnessVariables)
-	run(sop.AddMember{Host: witness})
+	run(procedure.AddMember{Host: witness})
 	run(labtest.Destroy())
 	run(labtest.CreateWithNewToken(t, nil, nil))
-	run(sop.PurgeCluster{Since: time.Now()})
+	run(procedure.PurgeCluster{Since: time.Now()})
 }
 
-func setWitnessVariables(t *testing.T, rig *scenarios.Rig, variables string) {
+func setWitnessVariables(t *testing.T, rig *rig.Rig, variables string) {
 	dir := filepath.Join(filepath.Dir(rig.Inventory()), "host_vars")
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, witness+".yml"), []byte(variables), 0o600))
 }
 
 // startOtherMember gives the other cluster's member a key, a password and an environment for etcdctl too.
-func startOtherMember(t *testing.T, rig *scenarios.Rig) {
+func startOtherMember(t *testing.T, rig *rig.Rig) {
 	labtest.StartOtherCluster(t, rig, witness, "other")
 	write := func(path, content string) host.Act {
 		return host.WriteFile{Path: path, Content: []byte(content), Owner: "etcd", Group: "etcd", Mode: 0o640}
@@ -105,7 +106,7 @@ func startOtherMember(t *testing.T, rig *scenarios.Rig) {
 }
 
 // otherMemberState is all that no procedure may change.
-func otherMemberState(t *testing.T, rig *scenarios.Rig) []any {
+func otherMemberState(t *testing.T, rig *rig.Rig) []any {
 	files := []string{config.UnitPath, config.ConfPath, config.ServerCertPath, config.ServerKeyPath, config.PassPath, config.EnvPath}
 	facts, err := rig.Lab.Host(witness).Look(t.Context(), host.Question{
 		Units: []string{config.UnitName},

@@ -22,13 +22,15 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/rehearse"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 // An incident is a lab whose data is damaged by hand, and then repaired as status advises.
@@ -40,7 +42,7 @@ type incident struct {
 func newIncident(t *testing.T, inventory string) incident {
 	t.Helper()
 	testenv.Slow(t)
-	in := incident{t, labtest.On(labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(inventory), Executable: labtest.Program(t)}))}
+	in := incident{t, labtest.On(labtest.BuildSpec(t, rig.Spec{Inventory: []byte(inventory), Executable: labtest.Program(t)}))}
 	labtest.EnsureCluster(t, in.Cluster)
 	return in
 }
@@ -123,8 +125,8 @@ func (in incident) force(names ...string) {
 	in.start(names...)
 }
 
-func (in incident) report() (r sop.Report) {
-	o := labtest.RunCommand(in.t, in.Cluster, scenarios.Command{Args: []string{"status", "-sudo", "-json"}})
+func (in incident) report() (r report.Report) {
+	o := labtest.RunCommand(in.t, in.Cluster, rig.Command{Args: []string{"status", "-sudo", "-json"}})
 	require.NoError(in.t, json.Unmarshal([]byte(o.Stdout), &r), o.Stderr)
 	return r
 }
@@ -135,10 +137,10 @@ func (in incident) paste(lines []string) (asked string) {
 		words, err := ssh.Words(line)
 		require.NoError(in.t, err)
 		args := words[slices.IndexFunc(words, func(w string) bool { return filepath.Base(w) == "etcdrill" })+1:]
-		o := labtest.RunCommand(in.t, in.Cluster, scenarios.Command{Args: args})
+		o := labtest.RunCommand(in.t, in.Cluster, rig.Command{Args: args})
 		if code := regexp.MustCompile(`-confirm=[0-9a-f]+`).FindString(o.Stdout + o.Stderr); code != "" {
 			asked += o.Stderr
-			o = labtest.RunCommand(in.t, in.Cluster, scenarios.Command{Args: append(args, code)})
+			o = labtest.RunCommand(in.t, in.Cluster, rig.Command{Args: append(args, code)})
 		}
 		require.Zero(in.t, o.Status, "%s\n%s%s", line, o.Stdout, o.Stderr)
 	}
@@ -156,7 +158,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		}
 	}
 	rolledBack := func(in incident) {
-		labtest.MustRun(in.t, in.Rig, sop.Snapshot{File: filepath.Join(in.t.TempDir(), "backup.db"), Since: time.Now()})
+		labtest.MustRun(in.t, in.Rig, procedure.Snapshot{File: filepath.Join(in.t.TempDir(), "backup.db"), Since: time.Now()})
 		in.stop(h10)
 		in.bootstrap(h10)
 	}
@@ -169,7 +171,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		defer f.Close()
 		_, err = f.WriteAt([]byte("X"), int64(bytes.Index(content, []byte("value of old"))))
 		require.NoError(in.t, err)
-		_, err = labtest.Run(in.t, in.Rig, sop.Restart{Since: time.Now()})
+		_, err = labtest.Run(in.t, in.Rig, procedure.Restart{Since: time.Now()})
 		require.ErrorContains(in.t, err, "its WAL is damaged")
 	}
 	corrupted := func(in incident) {
@@ -194,7 +196,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		{"two histories, all stopped", labtest.ThreeHosts, "split-cluster", h10, "", "old", func(in incident) {
 			wipedMajority(in)
 			in.stop(h11, h12)
-			_, err := labtest.Run(in.t, in.Rig, sop.StartMember{Hosts: []string{h10, h11, h12}})
+			_, err := labtest.Run(in.t, in.Rig, procedure.StartMember{Hosts: []string{h10, h11, h12}})
 			require.ErrorContains(in.t, err, "last-copy")
 		}},
 		{"another ID and no record", labtest.ThreeHosts, "split-cluster", h10, "", "old", func(in incident) {
@@ -231,7 +233,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		}},
 		{"restored on one host", labtest.ThreeHosts, "member-foreign", "", "", "new old", func(in incident) {
 			file := filepath.Join(in.t.TempDir(), "backup.db")
-			labtest.MustRun(in.t, in.Rig, sop.Snapshot{File: file, Since: time.Now()})
+			labtest.MustRun(in.t, in.Rig, procedure.Snapshot{File: file, Since: time.Now()})
 			in.put(h10, "new")
 			in.stop(h12)
 			in.remove(h12, "member")
@@ -308,7 +310,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			for _, h := range all {
 				require.NoError(in.t, os.WriteFile(in.file(h, "member/snap/db"), before[h], 0o600))
 			}
-			_, err := labtest.Run(in.t, in.Rig, sop.StartMember{Hosts: all})
+			_, err := labtest.Run(in.t, in.Rig, procedure.StartMember{Hosts: all})
 			require.Error(in.t, err)
 		}},
 		{"missing WAL", labtest.OneHost, "majority-lost", "", "", "old", func(in incident) { in.stop(h10); in.remove(h10, "member/wal") }},
@@ -357,7 +359,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 				require.Greater(t, len(r.Copies), 1)
 				require.Len(t, d.Remedy, 1)
 				require.Contains(t, d.Remedy[0], " status")
-				i := slices.IndexFunc(d.Choices, func(c sop.Choice) bool { return strings.Contains(c.Keeps, tc.choose) })
+				i := slices.IndexFunc(d.Choices, func(c report.Choice) bool { return strings.Contains(c.Keeps, tc.choose) })
 				require.NotEqual(t, -1, i, r.Text())
 				require.Contains(t, in.paste(d.Choices[i].Commands), tc.asks)
 				r = in.report()
@@ -377,9 +379,9 @@ func TestSettingsThatEtcdRejectsStopARestart(t *testing.T) {
 	in := newIncident(t, labtest.ThreeHosts)
 	in.configure(h11, "data-dir:", "log-format: loud\ndata-dir:")
 	r := in.report()
-	require.True(t, slices.ContainsFunc(r.Diagnoses, func(d sop.Diagnosis) bool { return d.ID == "settings-rejected" && d.Host == h11 }), r.Text())
+	require.True(t, slices.ContainsFunc(r.Diagnoses, func(d report.Diagnosis) bool { return d.ID == "settings-rejected" && d.Host == h11 }), r.Text())
 	require.Zero(t, r.Spare)
-	_, err := labtest.Run(t, in.Rig, sop.Restart{Since: time.Now()})
+	_, err := labtest.Run(t, in.Rig, procedure.Restart{Since: time.Now()})
 	require.ErrorContains(t, err, "loud")
 	in.configure(h11, "log-format: loud\n", "")
 	r = in.report()
@@ -413,9 +415,9 @@ func TestWritesAndCompactionCauseNoFalseAlarm(t *testing.T) {
 		if i == 97 {
 			labtest.Crash(t, in.Rig, h12)
 		}
-		v, err := o.Site.Examine(t.Context())
+		v, err := diagnose.Examine(t.Context(), o.Site.Observer())
 		require.NoError(t, err)
-		r := sop.ReportOf(v)
+		r := report.ReportOf(v)
 		require.Empty(t, r.Copies, r.Text())
 		require.NotContains(t, r.Text(), "data-not-on-disk")
 	}

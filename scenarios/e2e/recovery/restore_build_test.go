@@ -12,11 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 var errTransfer = errors.New("the transfer failed")
@@ -41,18 +42,18 @@ func TestRestoreWithoutEtcdutl(t *testing.T) {
 			t.Parallel()
 			spec := labtest.WithEtcds(t, version)
 			spec.Spares = []string{h13}
-			rig, all := labtest.BuildSpec(t, spec), []string{h10, h11, h12}
-			g, file := labtest.On(rig), filepath.Join(t.TempDir(), "s.db")
-			labtest.MustRun(t, rig, labtest.Create("first"))
+			rg, all := labtest.BuildSpec(t, spec), []string{h10, h11, h12}
+			g, file := labtest.On(rg), filepath.Join(t.TempDir(), "s.db")
+			labtest.MustRun(t, rg, labtest.Create("first"))
 			saved := g.PutKeys(t, h10, "/kept", 20)
-			labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+			labtest.MustRun(t, rg, procedure.Snapshot{File: file, Since: time.Now()})
 			for _, h := range all {
-				labtest.Crash(t, rig, h)
+				labtest.Crash(t, rg, h)
 				if version == "" || h != h10 {
-					labtest.Act(t, rig, h, host.RemoveFile{Path: "/usr/bin/etcdutl"})
+					labtest.Act(t, rg, h, host.RemoveFile{Path: "/usr/bin/etcdutl"})
 				}
 			}
-			_, err := labtest.Run(t, rig, labtest.Restore(t, file), func(o *scenarios.Operator) {
+			_, err := labtest.Run(t, rg, labtest.Restore(t, file), func(o *rig.Operator) {
 				reach := o.Site.Hosts
 				o.Site.Hosts = func(spec inventory.Host) (host.Host, error) {
 					h, err := reach(spec)
@@ -63,20 +64,20 @@ func TestRestoreWithoutEtcdutl(t *testing.T) {
 				}
 			})
 			require.ErrorIs(t, err, errTransfer)
-			require.NoDirExists(t, filepath.Join(rig.Lab.Root(h12), "data/etcd/member"))
+			require.NoDirExists(t, filepath.Join(rg.Lab.Root(h12), "data/etcd/member"))
 
-			labtest.MustRun(t, rig, labtest.Restore(t, file))
-			require.Greater(t, g.PutKeys(t, h11, "/later", 1), saved+sop.Bump)
-			labtest.MustRun(t, rig, sop.Restart{Since: time.Now()})
-			labtest.Act(t, rig, h13, host.RemoveFile{Path: "/usr/bin/etcdutl"})
-			labtest.MustRun(t, rig, sop.AddMember{Host: h13})
+			labtest.MustRun(t, rg, labtest.Restore(t, file))
+			require.Greater(t, g.PutKeys(t, h11, "/later", 1), saved+view.Bump)
+			labtest.MustRun(t, rg, procedure.Restart{Since: time.Now()})
+			labtest.Act(t, rg, h13, host.RemoveFile{Path: "/usr/bin/etcdutl"})
+			labtest.MustRun(t, rg, procedure.AddMember{Host: h13})
 			if version != "" {
-				require.FileExists(t, filepath.Join(rig.Lab.Root(h13), "usr/bin/etcdutl"), "copied from a sibling")
+				require.FileExists(t, filepath.Join(rg.Lab.Root(h13), "usr/bin/etcdutl"), "copied from a sibling")
 			}
 			for _, h := range append(all, h13) {
 				require.EqualValues(t, 20, g.CountKeys(t, h, "/kept"), h)
 			}
-			labtest.RequireConsistent(t, rig)
+			labtest.RequireConsistent(t, rg)
 		})
 	}
 }

@@ -12,15 +12,17 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // wipe deletes the data of a host, to simulate a lost disk.
-func wipe(t *testing.T, rig *scenarios.Rig, name string) {
+func wipe(t *testing.T, rig *rig.Rig, name string) {
 	t.Helper()
 	require.NoError(t, rig.Lab.Host(name).Do(t.Context(), host.Delete{Path: config.DefaultDataDir}))
 }
@@ -34,7 +36,7 @@ func TestRestore(t *testing.T) {
 	old := labtest.MustRun(t, rig, labtest.CreateWithNewToken(t, nil, nil)).View.ClusterID()
 	file := filepath.Join(t.TempDir(), "s.db")
 	kept := g.PutKeys(t, h10, "/kept", 20)
-	labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
 	newest := g.PutKeys(t, h11, "/lost", 7)
 	var id uint64
 
@@ -47,10 +49,10 @@ func TestRestore(t *testing.T) {
 			labtest.Crash(t, rig, name)
 			wipe(t, rig, name)
 		}
-		var asked sop.Consent
+		var asked plan.Consent
 		_, err := labtest.Run(t, rig, labtest.Restore(t, file), labtest.WithoutConsent(&asked))
-		require.ErrorIs(t, err, sop.ErrRefused)
-		require.Equal(t, sop.ID(old), asked.Code)
+		require.ErrorIs(t, err, plan.ErrRefused)
+		require.Equal(t, view.ID(old), asked.Code)
 		require.Contains(t, fmt.Sprint(asked.Shown), fmt.Sprintf("the writes of 7 revisions, %d to %d, are lost", kept+1, newest))
 
 		res := labtest.MustRun(t, rig, labtest.Restore(t, file))
@@ -62,7 +64,7 @@ func TestRestore(t *testing.T) {
 			require.EqualValues(t, 20, g.CountKeys(t, name, "/kept"))
 			require.Zero(t, g.CountKeys(t, name, "/lost"))
 			l := res.View.LookAt(name)
-			require.GreaterOrEqual(t, l.Revision, kept+sop.Bump)
+			require.GreaterOrEqual(t, l.Revision, kept+view.Bump)
 			f := labtest.Facts(t, rig, name)
 			require.Equal(t, "enabled", f.Units[config.UnitName].Enabled)
 		}
@@ -77,7 +79,7 @@ func TestRestore(t *testing.T) {
 		g.Ask(t, hosts, func(ctx context.Context, c *clientv3.Client) {
 			r := <-c.Watch(ctx, "/kept/", clientv3.WithPrefix(), clientv3.WithRev(newest+1))
 			require.True(t, r.Canceled)
-			require.Equal(t, kept+sop.Bump, r.CompactRevision)
+			require.Equal(t, kept+view.Bump, r.CompactRevision)
 		})
 	})
 	labtest.Chain(t, "again: nothing to do", func(t *testing.T) {
@@ -109,7 +111,7 @@ func TestRestoreRefusals(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "s.db")
 	g.PutKeys(t, h10, "/kept", 20)
-	labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
 	sound, err := os.ReadFile(file)
 	require.NoError(t, err)
 	record, err := os.ReadFile(file + ".json")

@@ -17,11 +17,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // five returns the inventory three with two more hosts.
@@ -32,7 +35,7 @@ func five() string {
 
 // lazy makes the member on a host commit its backend only when it must, so that the backend on
 // disk falls far behind the WAL.
-func lazy(t *testing.T, rig *scenarios.Rig, name string) {
+func lazy(t *testing.T, rig *rig.Rig, name string) {
 	t.Helper()
 	f := labtest.Facts(t, rig, name).Files[config.ConfPath]
 	content := append(bytes.Clone(f.Content), "backend-batch-interval: 3600000000000\n"...)
@@ -41,7 +44,7 @@ func lazy(t *testing.T, rig *scenarios.Rig, name string) {
 }
 
 // leads waits until all members respond, and makes the member on the named host the leader.
-func leads(t *testing.T, rig *scenarios.Rig, name string) {
+func leads(t *testing.T, rig *rig.Rig, name string) {
 	t.Helper()
 	labtest.Eventually(t, "all answer, and "+name+" leads", func() bool {
 		v := labtest.Observe(t, rig)
@@ -50,7 +53,7 @@ func leads(t *testing.T, rig *scenarios.Rig, name string) {
 			return false
 		}
 		if v.HostOf(l) != name {
-			_, _ = labtest.Run(t, rig, sop.MoveLeadership{To: name}) // the next poll checks the result
+			_, _ = labtest.Run(t, rig, procedure.MoveLeadership{To: name}) // the next poll checks the result
 			return false
 		}
 		return true
@@ -59,7 +62,7 @@ func leads(t *testing.T, rig *scenarios.Rig, name string) {
 
 // onDisk returns the newest revision in a member's backend file. The member must be stopped or
 // nearly idle, because the pages of a commit are only intact until the second commit after it.
-func onDisk(t *testing.T, rig *scenarios.Rig, name string) (revision int64) {
+func onDisk(t *testing.T, rig *rig.Rig, name string) (revision int64) {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join(rig.Lab.Root(name), config.DefaultDataDir, "member/snap/db"))
 	require.NoError(t, err)
@@ -78,7 +81,7 @@ func onDisk(t *testing.T, rig *scenarios.Rig, name string) (revision int64) {
 }
 
 // touch sets the modification time of all of a member's files to just after now.
-func touch(t *testing.T, rig *scenarios.Rig, name string) {
+func touch(t *testing.T, rig *rig.Rig, name string) {
 	t.Helper()
 	at := time.Now().Add(time.Second)
 	require.NoError(t, filepath.Walk(filepath.Join(rig.Lab.Root(name), config.DefaultDataDir), func(path string, _ os.FileInfo, err error) error {
@@ -132,7 +135,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			require.Equal(t, early, onDisk(t, rig, h14))
 
 			file := filepath.Join(t.TempDir(), "left.db")
-			p := sop.Snapshot{File: file, Since: time.Now()}
+			p := procedure.Snapshot{File: file, Since: time.Now()}
 			labtest.RefusedBy(t, rig, p, "voters-answer")
 			p.Survivors = true
 			labtest.RefusedBy(t, rig, p, "survivors")
@@ -142,7 +145,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			for _, line := range g.ReadState(t).Diff(before) {
 				require.NotContains(t, line, config.DefaultDataDir+"/member", "what is left of the cluster was only read")
 			}
-			saved, err := sop.ReadSnapshot(file)
+			saved, err := snapshotfile.ReadSnapshot(file)
 			require.NoError(t, err)
 			require.EqualValues(t, late, saved.Revision)
 
@@ -172,15 +175,15 @@ func TestRestoreFromALearner(t *testing.T) {
 			g := labtest.On(rig)
 			labtest.MustRun(t, rig, labtest.Create("learner"))
 			g.PutKeys(t, h10, "/early", 20)
-			_, err := labtest.Run(t, rig, sop.AddMember{Host: h11}, labtest.StoppedAt("promote to voter"))
-			require.ErrorIs(t, err, sop.ErrInterrupted)
+			_, err := labtest.Run(t, rig, procedure.AddMember{Host: h11}, labtest.StoppedAt("promote to voter"))
+			require.ErrorIs(t, err, plan.ErrInterrupted)
 			late := g.PutKeys(t, h10, "/late", 30)
 			labtest.Eventually(t, "the learner has applied it", func() bool { return labtest.Observe(t, rig).LookAt(h11).Revision >= late })
 			labtest.Crash(t, rig, h10)
 			labtest.Crash(t, rig, h11)
 			wipe(t, rig, h10)
 			file := filepath.Join(t.TempDir(), "left.db")
-			labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now(), Survivors: true}, labtest.Waiving("survivors:"+h10))
+			labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now(), Survivors: true}, labtest.Waiving("survivors:"+h10))
 			res := labtest.MustRun(t, rig, labtest.Restore(t, file))
 			require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
 			require.EqualValues(t, 20, g.CountKeys(t, h10, "/early"))
@@ -200,15 +203,15 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 	for range 2 {
 		g.PutKeys(t, h10, "/keys", 40)
 		leader, _ := labtest.Observe(t, rig).Leader()
-		labtest.MustRun(t, rig, sop.MoveLeadership{From: labtest.Observe(t, rig).HostOf(leader)})
+		labtest.MustRun(t, rig, procedure.MoveLeadership{From: labtest.Observe(t, rig).HostOf(leader)})
 	}
 	labtest.Crash(t, rig, h11)
-	v := look(t, rig, sop.Scope{AllHosts: true, Logs: true})
+	v := look(t, rig, view.Scope{AllHosts: true, Logs: true})
 	hv, _ := v.Host(h11)
 	require.Empty(t, hv.LogProblem)
 	state, entries := readWAL(t, filepath.Join(rig.Lab.Root(h11), config.DefaultDataDir, "member/wal"))
 	last := entries[len(entries)-1]
-	require.Equal(t, sop.Position{Term: last.GetTerm(), Index: last.GetIndex()}, hv.Log.Last)
+	require.Equal(t, view.Position{Term: last.GetTerm(), Index: last.GetIndex()}, hv.Log.Last)
 	require.Equal(t, state.GetTerm(), hv.Log.Term)
 	require.Equal(t, state.GetVote(), hv.Log.Vote)
 	require.Equal(t, state.GetCommit(), hv.Log.Commit)
@@ -220,7 +223,7 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 	damaged := 0
 	for _, n := range []int{end, end - 1, end - 9, end - 40, end - 300, end - 1000, end - end%512, end - end%512 - 512} {
 		require.NoError(t, os.WriteFile(at, append(bytes.Clone(content[:n]), make([]byte, 4096)...), 0o600))
-		hv, _ := look(t, rig, sop.Scope{AllHosts: true, Logs: true}).Host(h11)
+		hv, _ := look(t, rig, view.Scope{AllHosts: true, Logs: true}).Host(h11)
 		state, entries, err := tryWAL(filepath.Dir(at))
 		if err != nil { // part of a sector is missing, which a crash cannot cause
 			require.Contains(t, hv.LogProblem, "checksum is wrong", "%v", err)
@@ -235,7 +238,7 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 	require.Less(t, damaged, 7)
 }
 
-func look(t *testing.T, rig *scenarios.Rig, scope sop.Scope) sop.View {
+func look(t *testing.T, rig *rig.Rig, scope view.Scope) view.View {
 	t.Helper()
 	o := rig.Operator("look")
 	defer o.Site.Close()

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
+	"github.com/etcdrill/etcdrill/scenarios/runs/bench"
 )
 
 var (
@@ -25,7 +25,7 @@ func TestBench(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	var out bytes.Buffer
-	err := scenarios.Bench(t.Context(), scenarios.BenchSpec{
+	err := bench.Bench(t.Context(), bench.BenchSpec{
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 1,
 		Count: *benchCount, Only: strings.Split(*benchOnly, ","), Report: os.Stderr,
 	}, &out)

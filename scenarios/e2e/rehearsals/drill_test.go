@@ -12,9 +12,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 func TestDrill(t *testing.T) {
@@ -22,9 +23,9 @@ func TestDrill(t *testing.T) {
 	t.Parallel()
 	out := labtest.OutputDir(t)
 	var printed strings.Builder
-	sum, err := scenarios.Drill(t.Context(), scenarios.DrillSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: labtest.Rate, Report: io.MultiWriter(os.Stderr, &printed)})
+	sum, err := rehearse.Drill(t.Context(), rehearse.DrillSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: labtest.Rate, Report: io.MultiWriter(os.Stderr, &printed)})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Zero(t, sum.LostWrites)
 	require.Positive(t, sum.AckedWrites)
 	require.Positive(t, sum.MaxWriteGapMS)
@@ -98,10 +99,10 @@ func TestDrill(t *testing.T) {
 	history, err := workload.ReadHistory(filepath.Join(run, "history.jsonl"))
 	require.NoError(t, err)
 	require.Equal(t, sum.AckedWrites, history.Acked())
-	journal, err := os.Open(filepath.Join(run, "journal.jsonl"))
+	log, err := os.Open(filepath.Join(run, "journal.jsonl"))
 	require.NoError(t, err)
-	defer journal.Close()
-	records, err := sop.ReadJournal(journal)
+	defer log.Close()
+	records, err := journal.ReadJournal(log)
 	require.NoError(t, err)
 	require.Equal(t, "createCluster", records[0].Procedure, "a run that was cut off is never found in here")
 }

@@ -13,11 +13,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/runner"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 // A user with neither an inventory nor files/pki gets to a clean status by pasting what is printed.

@@ -6,30 +6,32 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 func TestRehearseUnderFaults(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const inventory = "etcd:\n  hosts: { 10.20.0.1: { etcd_seq: 1 }, 10.20.0.2: { etcd_seq: 2 }, 10.20.0.3: { etcd_seq: 3 } }\n  vars: { etcd_port: 12379 }\n"
-	spec := scenarios.RehearseSpec{
+	spec := rehearse.RehearseSpec{
 		Inventory: []byte(inventory), Args: []string{"addMember", "10.20.0.4", "-rehearse", "-fault=x"},
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 7, Rate: labtest.Rate,
 	}
 	var err error
-	spec.Faults, err = scenarios.ParseFaults("pause:10.20.0.9", "addMember")
+	spec.Faults, err = scenario.ParseFaults("pause:10.20.0.9", "addMember")
 	require.NoError(t, err)
-	_, err = scenarios.Rehearse(t.Context(), spec)
-	require.ErrorIs(t, err, scenarios.ErrScenario)
+	_, err = rehearse.Rehearse(t.Context(), spec)
+	require.ErrorIs(t, err, scenario.ErrScenario)
 	require.ErrorContains(t, err, "the twin has no host 10.20.0.9")
 
-	spec.Faults, err = scenarios.ParseFaults("kill-operator@promote", "addMember")
+	spec.Faults, err = scenario.ParseFaults("kill-operator@promote", "addMember")
 	require.NoError(t, err)
-	sum, err := scenarios.Rehearse(t.Context(), spec)
+	sum, err := rehearse.Rehearse(t.Context(), spec)
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Len(t, sum.Faults, 1)
 	require.Len(t, sum.Procedures, 3)
 	require.True(t, sum.Procedures[1].Killed)
@@ -41,9 +43,9 @@ func TestRehearseUnderFaults(t *testing.T) {
 func TestRehearseNamesTheLostQuorum(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	faults, err := scenarios.ParseFaults("crash:learner@promote", "addMember")
+	faults, err := scenario.ParseFaults("crash:learner@promote", "addMember")
 	require.NoError(t, err)
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte("etcd:\n  hosts: { 10.20.0.1: { etcd_seq: 1 } }\n"), Args: []string{"addMember", "10.20.0.2"}, Faults: faults,
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 7, Rate: labtest.Rate,
 	})

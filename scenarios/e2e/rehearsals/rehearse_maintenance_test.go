@@ -12,9 +12,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
 // A twin is prepared so that a maintenance procedure has work to do on it. If a snapshot is
@@ -30,12 +31,12 @@ func TestRehearseMaintenance(t *testing.T) {
 			_, err := c.Put(ctx, "/data", strings.Repeat("x", 1<<20))
 			require.NoError(t, err)
 		})
-		labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+		labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
 	})
 	for name, c := range map[string]struct {
 		args   []string
 		does   string // an expected step; empty if there is nothing to do
-		alarms []sop.AlarmStatus
+		alarms []procedure.AlarmStatus
 		holds  bool // the twin has production's data
 	}{
 		"move the leader": {args: []string{"moveLeader"}, does: "transfer the leadership", holds: true},
@@ -45,22 +46,22 @@ func TestRehearseMaintenance(t *testing.T) {
 		"another CA":      {args: []string{"rotateCerts", "-ca=trust"}, does: "restart etcd"},
 		"sign":            {args: []string{"rotateCerts", "-ca=sign"}, does: "issue the certificate"},
 		"retire":          {args: []string{"rotateCerts", "-ca=retire"}, does: "archive the CA's files"},
-		"disarm":          {args: []string{"alarm:disarm"}, does: "disarm NOSPACE", alarms: []sop.AlarmStatus{{Kind: "NOSPACE", Host: h11}, {Kind: "NOSPACE", Member: "1267"}}, holds: true},
+		"disarm":          {args: []string{"alarm:disarm"}, does: "disarm NOSPACE", alarms: []procedure.AlarmStatus{{Kind: "NOSPACE", Host: h11}, {Kind: "NOSPACE", Member: "1267"}}, holds: true},
 		"client env":      {args: []string{"clientEnv", "-notafter=00:00"}, does: "write etcdctl.sh"},
 		"enable auth":     {args: []string{"enableAuth"}, does: "enable authentication", holds: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			spec := scenarios.RehearseSpec{
+			spec := rehearse.RehearseSpec{
 				Inventory: []byte(labtest.ThreeHosts), Args: c.args, Revision: 50_000, Alarms: c.alarms,
 				Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 			}
 			if c.holds {
 				spec.Snapshot = file
 			}
-			sum, err := scenarios.Rehearse(t.Context(), spec)
+			sum, err := rehearse.Rehearse(t.Context(), spec)
 			require.NoError(t, err)
-			require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+			require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 			require.Zero(t, sum.LostWrites)
 			require.Positive(t, sum.AckedWrites)
 			p := sum.Procedures[len(sum.Procedures)-1]
@@ -93,14 +94,14 @@ func TestRehearseDefragWithData(t *testing.T) {
 		require.NoError(t, err)
 	})
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
 	for _, args := range [][]string{{"defrag", "-least=1MiB"}, {"compact", "-keep=5"}} {
-		sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+		sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 			Inventory: []byte(labtest.ThreeHosts), Args: append(args, "-snapshot="+file), Snapshot: file, Revision: 26,
 			Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 		})
 		require.NoError(t, err)
-		require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+		require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 		p := sum.Procedures[len(sum.Procedures)-1]
 		require.NotContains(t, p.Command, "-snapshot")
 		require.NotEmpty(t, p.Steps)

@@ -16,20 +16,21 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
 func TestRehearseAddMember(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13", "-rehearse=true"},
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Zero(t, sum.LostWrites)
 	require.Positive(t, sum.AckedWrites)
 	require.Len(t, sum.Procedures, 2)
@@ -53,12 +54,12 @@ func TestRehearse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+			sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 				Inventory: []byte(labtest.ThreeHosts), Args: args,
 				Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 			})
 			require.NoError(t, err)
-			require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+			require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 			require.Zero(t, sum.LostWrites)
 			require.Positive(t, sum.AckedWrites)
 		})
@@ -73,7 +74,7 @@ func TestRehearseInterrupted(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	root, out := t.TempDir(), t.TempDir()
-	sum, err := scenarios.Rehearse(ctx, scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(ctx, rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13"},
 		Executable: labtest.Program(t), Root: root, Out: out, Seed: 3, Rate: labtest.Rate, Report: writerFunc(func(b []byte) {
 			if strings.Contains(string(b), "s  addMember") {
@@ -82,7 +83,7 @@ func TestRehearseInterrupted(t *testing.T) {
 		}),
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Unknown, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Unknown, sum.Verdict, sum.Reasons)
 	require.FileExists(t, filepath.Join(sum.Dir, "summary.json"))
 	require.FileExists(t, filepath.Join(sum.Dir, "history.jsonl"))
 	labs, err := embedded.List(t.Context(), root)
@@ -99,12 +100,12 @@ func (f writerFunc) Write(b []byte) (int, error) { f(b); return len(b), nil }
 func TestRehearseRefused(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"removeMember", "10.10.10.99"},
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate,
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Unknown, sum.Verdict)
+	require.Equal(t, result.Unknown, sum.Verdict)
 	require.Contains(t, strings.Join(sum.Reasons, "\n"), "known-host")
 }
 
@@ -115,12 +116,12 @@ func TestRehearseTwin(t *testing.T) {
 	t.Parallel()
 	drifted := strings.Replace(labtest.ThreeHosts, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
 	require.NotEqual(t, labtest.ThreeHosts, drifted)
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(drifted), Args: []string{"addMember", "10.10.10.13"}, Members: []string{"10.10.10.10", "10.10.10.11", "10.10.10.12"},
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.NotContains(t, labtest.Titles(sum.Procedures[1].Steps), "add to the inventory", "it was listed already")
 }
 
@@ -129,7 +130,7 @@ func TestRehearseTwin(t *testing.T) {
 func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts + `        etcd_version: 3.4.30
         etcd_binary: /opt/etcd/bin/etcd
         etcd_binary_from: bin/etcd
@@ -143,7 +144,7 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	for _, name := range []string{"etcd_version", "etcd_binary", "etcd_package", "etcd_client_key"} {
 		require.Contains(t, strings.Join(sum.Unknown, "\n"), name)
 	}
@@ -158,15 +159,15 @@ func TestRehearseApart(t *testing.T) {
 	for name, c := range map[string]struct {
 		inventory string
 		args      []string
-		want      scenarios.Verdict
+		want      result.Verdict
 	}{
-		"told to":                {labtest.ThreeHosts, []string{"addMember", "10.10.10.13", "-inventory=patch"}, scenarios.Pass},
-		"a host is none already": {drifted, []string{"removeMember", h12}, scenarios.Unknown}, // refused, as in production
-		"a spare host":           {drifted, []string{"restart", "-soak=0s"}, scenarios.Pass},
+		"told to":                {labtest.ThreeHosts, []string{"addMember", "10.10.10.13", "-inventory=patch"}, result.Pass},
+		"a host is none already": {drifted, []string{"removeMember", h12}, result.Unknown}, // refused, as in production
+		"a spare host":           {drifted, []string{"restart", "-soak=0s"}, result.Pass},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+			sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 				Inventory: []byte(c.inventory), Args: c.args, Members: []string{h10, h11, h12},
 				Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 			})
@@ -191,7 +192,7 @@ func TestRehearseWithData(t *testing.T) {
 		}
 	})
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
 	// The hardest form of a backup: compressed, and without a checksum like member/snap/db.
 	snapshot, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -202,12 +203,12 @@ func TestRehearseWithData(t *testing.T) {
 	require.NoError(t, z.Close())
 	file += ".gz"
 	require.NoError(t, os.WriteFile(file, packed.Bytes(), 0o600))
-	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13", "-rehearse=true", "-snapshot=" + file}, Snapshot: file,
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 	})
 	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Len(t, sum.Procedures, 3)
 	require.Equal(t, "restore the data into the twin", sum.Procedures[1].Name)
 	require.NotContains(t, sum.Procedures[2].Command, "-snapshot")
@@ -223,7 +224,7 @@ func TestRehearseWithUsers(t *testing.T) {
 	t.Parallel()
 	rig, _ := labtest.WithUsers(t, "rehearsed-users")
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, sop.Snapshot{File: file, Since: time.Now()}, labtest.AsUser(rig, "root", labtest.Password))
+	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()}, labtest.AsUser(rig, "root", labtest.Password))
 	was := labtest.SumOfFile(t, file)
 	out := t.TempDir()
 	for _, c := range []struct {
@@ -238,12 +239,12 @@ func TestRehearseWithUsers(t *testing.T) {
 		if c.args[0] == "restore" {
 			snapshot = ""
 		}
-		sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
+		sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 			Inventory: []byte(labtest.ThreeHosts + "        etcd_root_password: " + labtest.Password + "\n"), Args: c.args, Snapshot: snapshot,
 			Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 		})
 		require.NoError(t, err)
-		require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
+		require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 		require.Contains(t, strings.Join(sum.Unknown, "\n"), "disabled in the twin")
 		require.Contains(t, strings.Join(sum.Expect, "\n"), c.expect)
 	}

@@ -14,11 +14,13 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const storedCapture = "../../../sop/capture/testdata/version-1.yml"
@@ -37,7 +39,7 @@ func builtTwin(t *testing.T, c *capture.Capture) (*rig.CapturedTwin, *rig.Rig) {
 func captureOf(t *testing.T, twin *rig.CapturedTwin, rig *rig.Rig) *capture.Capture {
 	o := twin.Operator(rig, true)
 	defer o.Site.Close()
-	c, err := o.Site.Capture(t.Context())
+	c, err := describe.Capture(t.Context(), o.Site.Observer())
 	require.NoError(t, err)
 	return c
 }
@@ -132,7 +134,7 @@ func TestTwinKeepsTheDependenciesOfUnits(t *testing.T) {
 
 	o := twin.Operator(rig, true)
 	defer o.Site.Close()
-	_, err = o.Runner.Do(t.Context(), sop.Restart{Since: time.Now()})
+	_, err = o.Runner.Do(t.Context(), procedure.Restart{Since: time.Now()})
 	require.ErrorContains(t, err, "dependent-units")
 
 	text, err := captureOf(t, twin, rig).Marshal()
@@ -166,7 +168,7 @@ func TestLargeTwinHasCachedHashes(t *testing.T) {
 	twin, rig := builtTwin(t, c)
 	o := twin.Operator(rig, true)
 	defer o.Site.Close()
-	v, err := o.Site.Observe(t.Context(), sop.Scope{Hash: true})
+	v, err := o.Site.Observe(t.Context(), view.Scope{Hash: true})
 	require.NoError(t, err)
 	require.Len(t, v.Looks, 3)
 	for _, l := range v.Looks {

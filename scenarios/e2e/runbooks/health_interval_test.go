@@ -8,8 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 // etcd refuses to add a member in the first five seconds of any other. These scripts do not retry.
@@ -29,8 +30,8 @@ expect: {members: 4, voters: 3}
 	for name, setup := range setups {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".yml"), []byte(addsLearner+setup), 0o644))
 	}
-	sums := labtest.RunScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, dir)
+	sums := labtest.RunScenarios(t, runner.SuiteSpec{Lab: "embedded"}, dir)
 	for name := range setups {
-		require.Equal(t, scenarios.Pass, sums[name].Verdict, sums[name].Text())
+		require.Equal(t, result.Pass, sums[name].Verdict, sums[name].Text())
 	}
 }

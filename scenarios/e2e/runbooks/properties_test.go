@@ -15,9 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/moment"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 var (
@@ -71,7 +72,7 @@ func TestRunbookProperties(t *testing.T) {
 						held[property]++
 					}
 				})
-				sums := labtest.RunScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, v.write(t))
+				sums := labtest.RunScenarios(t, runner.SuiteSpec{Lab: "embedded"}, v.write(t))
 				v.verify(t, sums[v.runbook.scenario])
 			})
 		}
@@ -201,19 +202,19 @@ func (v variant) write(t *testing.T) string {
 	return filepath.Join(dir, scenarioFile)
 }
 
-func (v variant) verify(t *testing.T, sum *scenarios.Summary) {
+func (v variant) verify(t *testing.T, sum *result.Summary) {
 	if v.names == "" {
 		require.Equal(t, v.runbook.outcome, labtest.OutcomeOf(sum), sum.Text())
 		require.Regexp(t, v.runbook.first, firstSentence(sum))
 		return
 	}
-	require.Contains(t, []scenarios.Verdict{scenarios.Pass, scenarios.Violation}, sum.Verdict, sum.Text())
+	require.Contains(t, []result.Verdict{result.Pass, result.Violation}, sum.Verdict, sum.Text())
 	require.NotEqual(t, v.runbook.outcome, labtest.OutcomeOf(sum), sum.Text())
 	require.Regexp(t, v.names, firstSentence(sum))
 }
 
 // firstSentence returns the first line of the first reason, or else of the first warning.
-func firstSentence(sum *scenarios.Summary) (sentence string) {
+func firstSentence(sum *result.Summary) (sentence string) {
 	switch {
 	case len(sum.Reasons) > 0:
 		sentence = sum.Reasons[0]

@@ -11,10 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 )
 
 // A runbookCase is a scenario file for a function of testdata/runbooks.sh, and its right result. Its
@@ -106,8 +105,8 @@ func TestRunbookVerdicts(t *testing.T) {
 	for _, name := range []string{"add", "remove", "restart", "restore"} {
 		runbooks = append(runbooks, runbookDir+"/"+name+"-careful.yml", runbookDir+"/"+name+"-careless.yml")
 	}
-	type runner func(t *testing.T, pattern string) map[string]*scenarios.Summary
-	run := func(t *testing.T, runAll runner, cases []runbookCase, more ...string) map[string]*scenarios.Summary {
+	type runner func(t *testing.T, pattern string) map[string]*result.Summary
+	run := func(t *testing.T, runAll runner, cases []runbookCase, more ...string) map[string]*result.Summary {
 		files := slices.Concat([]string{writeRunbookCases(t, cases)}, more, examples)
 		sums := runAll(t, strings.Join(files, ","))
 		for _, c := range cases {
@@ -115,14 +114,14 @@ func TestRunbookVerdicts(t *testing.T) {
 		}
 		return sums
 	}
-	var embedded, container map[string]*scenarios.Summary
+	var embedded, container map[string]*result.Summary
 	t.Run("embedded", func(t *testing.T) {
 		embedded = run(t, labtest.RunEmbedded, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible), runbooks...)
 		for _, file := range slices.Concat(examples, runbooks) {
 			name := strings.TrimSuffix(filepath.Base(file), ".yml")
-			want := scenarios.Pass
+			want := result.Pass
 			if name == "restore-careless" { // the other careless ones do harm only under a fault
-				want = scenarios.Violation
+				want = result.Violation
 			}
 			require.Equal(t, want, embedded[name].Verdict, embedded[name].Text())
 		}
@@ -159,18 +158,18 @@ func writeRunbookCases(t *testing.T, all []runbookCase) string {
 	return dir
 }
 
-func (c runbookCase) verify(t *testing.T, sum scenarios.Summary) {
+func (c runbookCase) verify(t *testing.T, sum result.Summary) {
 	t.Helper()
 	reasons := map[string]string{}
 	for _, f := range sum.Checks {
-		if f.Verdict == scenarios.Violation {
+		if f.Verdict == result.Violation {
 			reasons[f.Checker] = f.Reason
 		}
 	}
 	if c.fails == "" {
-		require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
+		require.Equal(t, result.Pass, sum.Verdict, sum.Text())
 	} else {
-		require.Equal(t, scenarios.Violation, sum.Verdict, sum.Text())
+		require.Equal(t, result.Violation, sum.Verdict, sum.Text())
 		require.Contains(t, reasons[c.fails], c.says, sum.Text())
 		require.Contains(t, sum.Reasons[0], c.first, sum.Text())
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario/file"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/scenario/file"
 	"github.com/etcdrill/etcdrill/scenarios/suites"
 )
 
@@ -123,7 +123,7 @@ func must(err error) {
 }
 
 func described(sc scenario.Scenario, description string) scenario.Scenario {
-	scenario.ExtrasOf(&sc).Description = description
+	sc.Description = description
 	return sc
 }
 

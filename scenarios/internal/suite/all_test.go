@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 func TestRowsMakeSense(t *testing.T) {
@@ -22,7 +22,7 @@ func TestRowsMakeSense(t *testing.T) {
 		tiers[s.Tier]++
 		require.NotEmpty(t, s.Tier, s.Name)
 		require.Subset(t, scenario.Suites(), s.Suites, s.Name)
-		require.NotEmpty(t, scenario.ExtrasOf(&s).Description, s.Name)
+		require.NotEmpty(t, s.Description, s.Name)
 	}
 	for _, name := range scenario.Suites() {
 		require.Positive(t, suites[name], "suite %s is empty", name)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 func TestEveryCheckIsListed(t *testing.T) {
@@ -16,7 +16,7 @@ func TestEveryCheckIsListed(t *testing.T) {
 	builtIn, err := All("", 0)
 	require.NoError(t, err)
 	script := scenario.Scenario{Procedure: "script true", Inspections: []judge.Inspection{judge.MemberCount(judge.AllMembers, 1), judge.MemberCount(judge.OnlyVoters, 1)}}
-	scenario.ExtrasOf(&script).MaxWriteGap = time.Second
+	script.MaxWriteGap = time.Second
 	list, number := judge.CheckList(), regexp.MustCompile(`[0-9.]+$`)
 	for _, sc := range append(builtIn, script) {
 		for _, name := range scenario.CheckNames(sc) {

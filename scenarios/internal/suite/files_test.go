@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario/file"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/scenario/file"
 	"github.com/etcdrill/etcdrill/scenarios/suites"
 )
 
@@ -27,7 +27,7 @@ func TestFilesAreInTheFolderOfASuite(t *testing.T) {
 		require.NoError(t, err)
 		for _, sc := range all {
 			require.Contains(t, sc.Suites, path.Dir(p), sc.Name)
-			require.True(t, scenario.ExtrasOf(&sc).IsPortable, "%s lacks the key cluster", sc.Name)
+			require.True(t, sc.IsPortable, "%s lacks the key cluster", sc.Name)
 			require.False(t, scenario.UsesShell(sc), "%s has no directory for a shell command", sc.Name)
 		}
 	}
@@ -68,7 +68,7 @@ func TestRandomWalksCanBePrinted(t *testing.T) {
 	}
 }
 
-// A comparableScenario has its faults as text, and the names of its checks in the extras.
+// A comparableScenario has its faults as text, and only the names of its checks.
 type comparableScenario struct {
 	scenario.Scenario
 	faults []string
@@ -83,6 +83,6 @@ func withoutFunctions(sc scenario.Scenario) comparableScenario {
 	}
 	c.Inspections = nil
 	c.Sweep = nil // a file has only the run that is not killed
-	scenario.ExtrasOf(&c.Scenario).IsPortable = true
+	c.Scenario.IsPortable = true
 	return c
 }

@@ -5,10 +5,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/judge/rules"
+	"github.com/etcdrill/etcdrill/scenarios/moment"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 const checkHealth = "status -check"
@@ -28,8 +28,7 @@ func layoutScenarios() (all []scenario.Scenario) {
 			if sc.Start.Postgres != nil {
 				sc.Suites = []string{"postgres"}
 			}
-			extras := scenario.ExtrasOf(&sc)
-			extras.Description = "The cluster has the layout " + l.Name + ". " + extras.Description
+			sc.Description = "The cluster has the layout " + l.Name + ". " + sc.Description
 			all = append(all, withChecks(sc, "like-siblings"))
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario/mistake"
+	"github.com/etcdrill/etcdrill/scenarios/moment"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/scenario/mistake"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 

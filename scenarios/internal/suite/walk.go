@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 const walkDescription = "The seed chooses two to four procedures for one cluster, and faults during one of them. " +
@@ -50,33 +50,33 @@ type phase struct {
 // next returns the phases that can follow s.
 func (s phase) next(random *rand.Rand) []phase {
 	var all []phase
-	can := func(command string, members, blank []string, steps ...sop.StepID) {
+	can := func(command string, members, blank []string, steps ...plan.StepID) {
 		all = append(all, phase{command: command, steps: scenario.StepNames(steps), members: members, blank: blank})
 	}
 	if len(s.blank) > 0 && len(s.members) < 5 {
-		can("addMember "+s.blank[0], append(slices.Clone(s.members), s.blank[0]), s.blank[1:], sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv)
+		can("addMember "+s.blank[0], append(slices.Clone(s.members), s.blank[0]), s.blank[1:], plan.StepAddLearner, plan.StepStart, plan.StepPromote, plan.StepRefreshClientEnv)
 	}
 	if len(s.members) < 3 {
 		return all // no fault is tolerated until there is a third member
 	}
-	can("moveLeader", s.members, s.blank, sop.StepTransferLeader)
-	can("restart", s.members, s.blank, sop.StepRestart)
-	can("rotateCerts", s.members, s.blank, sop.StepWriteCert, sop.StepWaitCertServed)
-	can("defrag -least=1MiB", s.members, s.blank, sop.StepDefragment)
+	can("moveLeader", s.members, s.blank, plan.StepTransferLeader)
+	can("restart", s.members, s.blank, plan.StepRestart)
+	can("rotateCerts", s.members, s.blank, plan.StepWriteCert, plan.StepWaitCertServed)
+	can("defrag -least=1MiB", s.members, s.blank, plan.StepDefragment)
 	all[len(all)-1].needs.Waste = 8
 	if len(s.blank) == 0 {
 		return all
 	}
 	// After the upgrade, the etcd on the blank hosts is too old to use.
-	can("upgrade 3.7.5", s.members, nil, sop.StepInstallRelease, sop.StepTransferLeader, sop.StepRestart)
+	can("upgrade 3.7.5", s.members, nil, plan.StepInstallRelease, plan.StepTransferLeader, plan.StepRestart)
 	all[len(all)-1].needs.Etcd = "3.6.18"
 	if len(s.blank) > 2 {
 		can("migrate "+strings.Join(s.blank[:3], ","), s.blank[:3], s.blank[3:], moveStepsToStrike()...)
 	}
 	h := s.members[random.IntN(len(s.members))]
 	others := slices.DeleteFunc(slices.Clone(s.members), func(m string) bool { return m == h })
-	can("replaceMember "+h+" "+s.blank[0], append(slices.Clone(others), s.blank[0]), s.blank[1:], sop.StepAddLearner, sop.StepPromote, sop.StepTransferLeader, sop.StepRemoveMember)
-	can("removeMember "+h+" -waive=spare -reason=scenario", others, s.blank, sop.StepRefreshClientEnv, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepSetAsideData)
+	can("replaceMember "+h+" "+s.blank[0], append(slices.Clone(others), s.blank[0]), s.blank[1:], plan.StepAddLearner, plan.StepPromote, plan.StepTransferLeader, plan.StepRemoveMember)
+	can("removeMember "+h+" -waive=spare -reason=scenario", others, s.blank, plan.StepRefreshClientEnv, plan.StepTransferLeader, plan.StepRemoveMember, plan.StepSetAsideData)
 	return all
 }
 
@@ -92,6 +92,6 @@ func WalkScenarioNamed(name string, seed int64) (scenario.Scenario, bool) {
 }
 
 // moveStepsToStrike returns the steps of a migration at which random faults are injected.
-func moveStepsToStrike() []sop.StepID {
-	return []sop.StepID{sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepSetAsideData}
+func moveStepsToStrike() []plan.StepID {
+	return []plan.StepID{plan.StepAddLearner, plan.StepStart, plan.StepPromote, plan.StepRefreshClientEnv, plan.StepTransferLeader, plan.StepRemoveMember, plan.StepSetAsideData}
 }

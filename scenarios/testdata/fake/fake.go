@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/backend"
+	"github.com/etcdrill/etcdrill/scenarios/rig/backend"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
 const (

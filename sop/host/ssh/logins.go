@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/wait"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
 // By default, sshd drops connections at random while ten others have not logged in yet (MaxStartups). On a

@@ -6,10 +6,10 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/text/secret"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
 // An Unreachable describes why a host could not be contacted. It wraps host.ErrUnreachable.

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/status/report"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The PostgreSQL hosts and the monitoring host of these tests. PgHosts[0] is the leader.

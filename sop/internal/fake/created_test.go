@@ -7,7 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
 func TestCopiedClusterEqualsACreatedOneAndSharesNothing(t *testing.T) {

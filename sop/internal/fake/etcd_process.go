@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // This file has the life of an etcd process: its start, its first cluster, and its exit.

@@ -29,18 +29,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
-	"github.com/etcdrill/etcdrill/sop/internal/output"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
-	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Hosts are the seven addresses that the tests use.
@@ -152,7 +151,7 @@ func (g *Rig) OperatorAt(dir, name string) *Operator {
 	seed[0] = byte(g.ops)
 	state := filepath.Join(dir, ".etcdrill")
 	run := fmt.Sprintf("run-%03d", g.ops)
-	op.Site = observe.NewObserver(&observe.Config{
+	op.Site = (&observe.Site{
 		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd", State: state, PKI: pki.Dir(filepath.Join(dir, "files/pki")),
 		Hosts: func(spec inventory.Host) (host.Host, error) {
 			g.World.Mu.Lock()
@@ -168,9 +167,9 @@ func (g *Rig) OperatorAt(dir, name string) *Operator {
 		},
 		Now: time.Now, Random: rand.NewChaCha8(seed), Deadlines: plan.StandardDeadlines(),
 		Self: observe.Holder{User: "vonng", Host: name, BootID: "boot-" + name, PID: 100 + g.ops, Run: run},
-	})
+	}).Observer()
 	op.Runner = &engine.Runner{
-		Site: op.Site, Run: run, Poll: 100 * time.Millisecond, Waive: slices.Clone(g.Waive),
+		Site: op.Site.Site, Run: run, Poll: 100 * time.Millisecond, Waive: slices.Clone(g.Waive),
 		Agree: func(c plan.Consent) error {
 			op.Consent = append(op.Consent, c)
 			return nil
@@ -297,7 +296,7 @@ func (op *Operator) Printed(p plan.Procedure, res engine.Result, err error) stri
 }
 
 // StampNow returns the current time as a procedure's Stamp.
-func StampNow() string { return step.Stamp(time.Now()) }
+func StampNow() string { return plan.Stamp(time.Now()) }
 
 // Create returns a CreateCluster with a new token.
 func (g *Rig) Create() procedure.CreateCluster {

@@ -22,8 +22,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // This file applies the actions on a host.

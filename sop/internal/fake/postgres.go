@@ -25,8 +25,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Fakes of Patroni and vip-manager. They reproduce behaviour measured on the real programs.

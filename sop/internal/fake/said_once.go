@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/internal/status/report"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 var runRow = regexp.MustCompile(`(?m)^ +run    (.*)$`)

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Sketch is a View that a table test changes by hand. It begins as a healthy cluster of the voters db1, db2 and
@@ -27,13 +27,12 @@ func NewSketch(change func(*Sketch)) view.View {
 	s := &Sketch{}
 	s.Taken, s.Linear = time.Unix(1e9, 0), true
 	s.Wanted = inventory.Group{Name: "etcd", Cluster: "etcd", ClientPort: 2379, PeerPort: 2380, DataDir: SketchData}
-	extras := view.ExtrasOf(&s.View)
-	extras.Survey, extras.Installations = &view.CopySurvey{}, map[string]*member.Installation{}
+	s.View.Survey, s.View.Installations = &view.CopySurvey{}, map[string]*member.Installation{}
 	for _, name := range []string{"db1", "db2", "db3", "db4"} {
 		spec := inventory.Host{Name: name, ClientPort: 2379, PeerPort: 2380, DataDir: SketchData}
 		in := member.Declared(&s.Wanted, spec)
 		in.NextDataDir, in.Next.Values = SketchData, settings.Values{}
-		extras.Installations[name] = &in
+		s.View.Installations[name] = &in
 		facts := host.Facts{Units: map[string]host.Unit{}, Files: map[string]host.File{}, Dirs: map[string]host.Dir{SketchData: {}}}
 		s.Hosts = append(s.Hosts, view.HostView{Name: name, Taken: s.Taken, Facts: facts})
 		s.Looks = append(s.Looks, view.Look{Host: name, Endpoint: in.ClientURL, Problem: "connection refused"})
@@ -63,7 +62,7 @@ func (s *Sketch) Installation(name string) *member.Installation {
 }
 
 // Survey returns the evidence about the copies, to change it.
-func (s *Sketch) Survey() *view.CopySurvey { return view.ExtrasOf(&s.View).Survey }
+func (s *Sketch) Survey() *view.CopySurvey { return s.View.Survey }
 
 // Join gives a host a running voter.
 func (s *Sketch) Join(name string) {
@@ -135,7 +134,7 @@ func (s *Sketch) Wipe(name string) { s.On(name).Facts.Dirs[SketchData] = host.Di
 // PutDefaultCluster gives a host a stopped default cluster, to which no client has written.
 func (s *Sketch) PutDefaultCluster(name, dir string) *view.DefaultCluster {
 	s.SetData(name, dir, view.DefaultIdentity())
-	found := &view.HostExtrasOf(s.On(name)).DefaultCluster
+	found := &s.On(name).DefaultCluster
 	*found = view.DefaultCluster{Dir: dir, Stopped: true}
 	return found
 }

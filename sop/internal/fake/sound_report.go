@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/internal/status/report"
+	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 // RequireSoundReport fails unless a report has the properties that every report must have. Rig.Examine

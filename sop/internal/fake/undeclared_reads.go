@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // spoilers make each of fact.AllCostly bad news.
@@ -39,7 +39,7 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 	},
 	"ProxyMembers": func(_ *view.View, h *view.HostView) {
 		spoiled := view.Route{ClientProbe: view.ClientProbe{Endpoint: "spoiled"}, LeadsHere: true}
-		view.HostExtrasOf(h).Routes = []view.Route{spoiled}
+		h.Routes = []view.Route{spoiled}
 	},
 	"Trial": func(_ *view.View, h *view.HostView) {
 		h.Facts.Trials = []host.Tried{{Status: 1, Said: "spoiled"}}

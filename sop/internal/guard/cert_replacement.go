@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Whoever accepts a certificate must accept the one that replaces it. This file decides that, and
@@ -243,7 +243,7 @@ func urlsInUse(v view.View, p view.KeyPair) []string {
 }
 
 func clientEndpointsOn(h view.HostView) (all []string) {
-	for _, c := range view.HostExtrasOf(&h).FoundClients {
+	for _, c := range h.FoundClients {
 		all = append(all, plan.ClientEndpoints(h, c)...)
 	}
 	for _, a := range plan.ClientTLSConfigs(h) {

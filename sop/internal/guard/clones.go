@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // NoClones requires that hosts with new addresses are the members' own, and not copies of machines that
@@ -52,7 +52,7 @@ func CheckNoClones(v view.View) error {
 
 // etcdAtOldAddress describes an etcd that may be the original of a member, or returns "".
 func etcdAtOldAddress(v view.View) string {
-	found := view.ExtrasOf(&v).Survey
+	found := v.Survey
 	if found == nil {
 		return ""
 	}

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // EveryVoterAnswers requires that each voter responds when it is queried directly. A
@@ -163,7 +163,7 @@ func checkNoSeparateCluster(v view.View, except []string) error {
 
 // checkNoElection returns an error if the leader or its term differs from that of an earlier observation.
 func checkNoElection(v view.View) error {
-	before := cmp.Or(v.Before, view.ExtrasOf(&v).FirstView)
+	before := cmp.Or(v.Before, v.FirstView)
 	if before == nil {
 		return nil
 	}
@@ -415,8 +415,8 @@ func UnresponsiveHosts(v view.View) []string {
 // CredentialsHint says how to provide root's password.
 func CredentialsHint(v view.View) string {
 	hint := "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"
-	if view.ExtrasOf(&v).PasswordProblem != "" {
-		hint += " (" + view.ExtrasOf(&v).PasswordProblem + ")"
+	if v.PasswordProblem != "" {
+		hint += " (" + v.PasswordProblem + ")"
 	}
 	return hint
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestQuorumHolds(t *testing.T) {
@@ -102,7 +102,7 @@ func TestDataRisk(t *testing.T) {
 		s.Serving = copies.Copy{Kind: copies.Running, Cluster: ClusterID, Current: true, Revision: 50}
 		s.LastSeen = copies.Copy{Kind: copies.Directory, Cluster: ClusterID, Revision: 90}
 	}
-	accepted := func(v *view.View) { view.ExtrasOf(v).WaivedSafeguards = []string{safeguard.RememberedCluster} }
+	accepted := func(v *view.View) { v.WaivedSafeguards = []string{safeguard.RememberedCluster} }
 	const differs = "the hosts do not have the same data"
 	row := Rows(t, guard.DataRisk)
 	row("a healthy cluster", Voters(3).Hashed(1), "")

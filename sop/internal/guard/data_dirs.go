@@ -9,15 +9,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // isUnrelatedDir reports whether a directory holds other files and no etcd data.
@@ -121,7 +121,7 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 func isOtherClustersUnit(v view.View, name string) bool {
 	hv, spec := view.HostOrZero(v, name), v.Spec(name)
 	who, err := view.Identify(view.WALHead(hv.Facts, spec))
-	found := view.HostExtrasOf(&hv).FoundInstallation
+	found := hv.FoundInstallation
 	if err != nil || found == nil {
 		return false
 	}
@@ -204,7 +204,7 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	if !wasReadFromHost || siblingShowsLayout {
 		return nil
 	}
-	g := view.InventoryExtrasOf(&v.Inventory).LoadedInventory.Group
+	g := v.Inventory.LoadedInventory.Group
 	spec, _ := g.Host(name)
 	declared := member.Declared(g, spec)
 	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet(varname.SystemdUnit))
@@ -238,7 +238,7 @@ var etcdSettingPattern = regexp.MustCompile(`ETCD_|data-dir|-urls`)
 func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 	hv, file := view.HostOrZero(v, name), view.LayoutOn(v, name).Conf
 	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
-	found := view.HostExtrasOf(&hv).FoundInstallation
+	found := hv.FoundInstallation
 	isUsedByUnit := found != nil && found.Conf == file
 	isEmptyOrEtcds := len(content) == 0 || etcdSettingPattern.Match(content)
 	if !v.Spec(name).IsSet(varname.Conf) || isEmptyOrEtcds || isUsedByUnit {

@@ -3,14 +3,14 @@ package guard
 import (
 	"fmt"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // DefaultClusterUnused requires that no client has written to the view.DefaultCluster on a host. With
@@ -70,7 +70,7 @@ func isInTheWay(v view.View, name string, c view.DefaultCluster) bool {
 func OnlyOnLocalhost(v view.View) (host, howToListen string) {
 	for _, spec := range v.Wanted.Hosts {
 		h := view.HostOrZero(v, spec.Name)
-		found := view.HostExtrasOf(&h).FoundInstallation
+		found := h.FoundInstallation
 		if found == nil || found.Origin == member.FromHost {
 			return "", ""
 		}

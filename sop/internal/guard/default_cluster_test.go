@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A client may write to the cluster between the first proof and the stop.
@@ -17,7 +17,7 @@ func TestDefaultClusterIsProvenUnusedAfterItsStop(t *testing.T) {
 	fake.InFakeTime(t, 1, func(g *fake.Rig) {
 		g.UpWith()
 		v := g.LookAtHosts()
-		found := &view.HostExtrasOf(&v.Hosts[0]).DefaultCluster
+		found := &v.Hosts[0].DefaultCluster
 		beforeStop, afterStop := guard.DefaultClusterUnused(fake.Hosts[0], false), guard.DefaultClusterUnused(fake.Hosts[0], true)
 		require.Error(t, beforeStop.Holds(v), "its files were not read")
 
@@ -70,12 +70,12 @@ func TestWhichHostRunsEtcdOnlyOnLocalhost(t *testing.T) {
 		{"the first is stopped", func(s *fake.Sketch) { s.Stop("db1") }, "db2"},
 		{"the first listens for others", func(s *fake.Sketch) { found(s, "db1").Next.Values["listen-client-urls"] = "http://db1:2379" }, "db2"},
 		{"one is configured as a member", func(s *fake.Sketch) { found(s, "db3").Origin = member.FromHost }, ""},
-		{"one was never inspected", func(s *fake.Sketch) { view.HostExtrasOf(s.On("db3")).FoundInstallation = nil }, ""},
+		{"one was never inspected", func(s *fake.Sketch) { s.On("db3").FoundInstallation = nil }, ""},
 	} {
 		name, _ := guard.OnlyOnLocalhost(fake.NewSketch(func(s *fake.Sketch) {
 			for _, h := range s.Wanted.Hosts {
 				reading := member.Reading{Installation: *s.Installation(h.Name)}
-				view.HostExtrasOf(s.On(h.Name)).FoundInstallation = &view.Discovery{Reading: reading}
+				s.On(h.Name).FoundInstallation = &view.Discovery{Reading: reading}
 			}
 			c.given(s)
 		}))

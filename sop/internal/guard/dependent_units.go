@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Dependency is a directive that names etcd's unit, with all that it makes systemd stop together with etcd.
@@ -98,7 +98,7 @@ func RoleOf(h view.HostView, u host.Dependent) UnitRole {
 	is := func(kind clients.Kind, name *regexp.Regexp) bool {
 		runsInUnit := func(c clients.Client) bool { return c.Kind == kind && c.RunsIn(h.Facts) == u.Name }
 		isNamed := name.MatchString(u.Name) || name.MatchString(path.Base(u.Program))
-		return isNamed || slices.ContainsFunc(view.HostExtrasOf(&h).FoundClients, runsInUnit)
+		return isNamed || slices.ContainsFunc(h.FoundClients, runsInUnit)
 	}
 	switch {
 	case is(clients.Patroni, databaseName):

@@ -9,8 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // foundOn records what an observation has found of the installation on a host.
@@ -18,7 +18,7 @@ func foundOn(name string, edit func(in *member.Installation)) Change {
 	return OnHost(name, func(h *view.HostView) {
 		found := &view.Discovery{}
 		edit(&found.Installation)
-		view.HostExtrasOf(h).FoundInstallation = found
+		h.FoundInstallation = found
 	})
 }
 
@@ -74,7 +74,7 @@ func TestOtherFilesAreNotEmptied(t *testing.T) {
 // parsedInventory records the inventory as it is now, as that of the file.
 func parsedInventory(v *view.View) {
 	group := v.Wanted
-	view.InventoryExtrasOf(&v.Inventory).LoadedInventory = &view.ParsedInventory{Group: &group}
+	v.Inventory.LoadedInventory = &view.ParsedInventory{Group: &group}
 }
 
 func TestDataDirWarnings(t *testing.T) {

@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // WantedContent returns the desired content of a file other than a TLS file.
@@ -187,7 +187,7 @@ func wantedCAFile(v view.View, name string) []byte {
 	var from []string
 	if r := v.Admin.Restoring; r != nil && !r.Done {
 		from = r.SettingsFrom
-	} else if view.ExtrasOf(&v).Founding {
+	} else if v.Founding {
 		former, _ := plan.FormerMemberConfigs(v) // same-settings reports the errors
 		for _, m := range former {
 			from = append(from, m.Host)

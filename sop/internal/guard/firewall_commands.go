@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // An Opening is what the firewall of one host has to let through.
@@ -38,7 +38,7 @@ func WithOpening(all []Opening, o Opening, peer string) []Opening {
 func OpeningCommands(v view.View, openings []Opening) (commands []advice.Command) {
 	for _, o := range openings {
 		h := view.HostOrZero(v, o.Host)
-		for _, filter := range view.HostExtrasOf(&h).PacketFilters {
+		for _, filter := range h.PacketFilters {
 			for _, line := range o.commandsFor(filter) {
 				commands = append(commands, advice.RunOnHost(o.Host, line))
 			}

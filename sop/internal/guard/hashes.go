@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/version"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // SameHash requires that no two members contradict each other in their hashes, revisions or logs.
@@ -100,7 +100,7 @@ func DataRisk(v view.View) string {
 	case !v.Linear:
 	case len(view.RivalCopies(v)) > 0 || SameHash().Holds(v) != nil:
 		return "the hosts do not have the same data"
-	case view.LostHistoryEvidence(v) != "" && !slices.Contains(view.ExtrasOf(&v).WaivedSafeguards, ClusterIDAsRecorded().Name):
+	case view.LostHistoryEvidence(v) != "" && !slices.Contains(v.WaivedSafeguards, ClusterIDAsRecorded().Name):
 		return "the cluster has lost writes"
 	case slices.ContainsFunc(v.Voters(), func(m view.Member) bool { return view.DataLossAtRestart(v, v.HostOf(m)) != "" }):
 		return "a member would lose its data at the next restart"

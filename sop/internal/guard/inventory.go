@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // InventoryAgrees requires that the inventory and the cluster have the same hosts, apart from
@@ -86,11 +86,11 @@ func InventoryValid() plan.Safeguard {
 // UnknownValues refuses every change while the inventory leaves something unknown
 // about a member: a plan would have defaults in its place.
 func UnknownValues(traits plan.ProcedureTraits, v view.View) error {
-	if traits.OnlySaves || len(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues) == 0 {
+	if traits.OnlySaves || len(v.Inventory.UnresolvedValues) == 0 {
 		return nil
 	}
 	return plan.AsRefusal(v, InventoryValid(), plan.RefusalSpec{
-		Found:  strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "\n"),
+		Found:  strings.Join(v.Inventory.UnresolvedValues, "\n"),
 		Show:   advice.Run(advice.TargetInventoryCheck),
 		Needed: "an inventory whose files and values can all be resolved",
 		Hint:   advice.Say("follow the advice in parentheses, then run the same command again"),
@@ -100,7 +100,7 @@ func UnknownValues(traits plan.ProcedureTraits, v view.View) error {
 // WithInventorySafeguards adds to a plan what the state of the inventory asks for.
 func WithInventorySafeguards(traits plan.ProcedureTraits, v view.View, pl plan.Plan) plan.Plan {
 	if traits.OnlySaves {
-		for _, text := range view.InventoryExtrasOf(&v.Inventory).UnresolvedValues {
+		for _, text := range v.Inventory.UnresolvedValues {
 			plan.Warn(&pl, v, advice.NewNote("unknown in the inventory: "+text))
 		}
 		return pl
@@ -248,7 +248,7 @@ func sudoWorks(names []string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.Sudo, func(v view.View) error {
 		var all plan.RefusalList
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-			if h := view.HostOrZero(v, name); view.HostExtrasOf(&h).LacksSudo {
+			if h := view.HostOrZero(v, name); h.LacksSudo {
 				all = append(all, plan.RefusalSpec{
 					Host:   name,
 					Found:  h.Problem,

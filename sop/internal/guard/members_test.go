@@ -9,9 +9,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestNoMemberOnHost(t *testing.T) {
@@ -41,7 +41,7 @@ func TestNoMemberOnHost(t *testing.T) {
 // packagedCluster gives C the cluster that etcd's package has started.
 func packagedCluster(c view.DefaultCluster) Change {
 	return Together(DirOn(C, c.Dir, DataOf(99, OtherClusterID)), OnHost(C, func(h *view.HostView) {
-		view.HostExtrasOf(h).DefaultCluster = c
+		h.DefaultCluster = c
 	}))
 }
 

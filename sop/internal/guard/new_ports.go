@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Route is a TCP connection that a new member needs.
@@ -69,7 +69,7 @@ func originOfRun(v view.View, member string) string {
 // connectedClientHosts returns the hosts whose clients reach every voter. The others, and those for which it is
 // waived, are left to the safeguard client-reaches.
 func connectedClientHosts(v view.View) (names []string) {
-	waived := view.ExtrasOf(&v).WaivedSafeguards
+	waived := v.WaivedSafeguards
 	if slices.Contains(waived, safeguard.ClientReaches) {
 		return nil
 	}

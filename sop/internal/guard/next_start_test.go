@@ -17,9 +17,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // edited gives C a setting that its running etcd has not started with.
@@ -141,7 +141,7 @@ func failedTrial(fault view.StartFault) Change {
 	return func(v *view.View) {
 		tried := view.RestartCheck{Pid: EtcdPID, Fault: fault, SettingsError: "the trial has failed",
 			Settings: view.InstallationOn(*v, C).Next.Values}
-		view.ExtrasOf(v).Survey = &view.CopySurvey{Restarts: map[string]view.RestartCheck{C: tried}}
+		v.Survey = &view.CopySurvey{Restarts: map[string]view.RestartCheck{C: tried}}
 	}
 }
 

@@ -3,8 +3,8 @@ package guard
 import (
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // HostsWithEtcd returns the inventory's hosts that have etcd or may have it.

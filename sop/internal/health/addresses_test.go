@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const oldAddress = "10.9.9.1"
@@ -18,7 +18,7 @@ const oldAddress = "10.9.9.1"
 func movedA() *site { return stopped().MovedFrom(oldAddress, A) }
 
 func onRecord(c view.AddressChange) viewtest.Change {
-	return func(v *view.View) { view.AdminExtrasOf(&v.Admin).RecordedAddresses = []view.AddressChange{c} }
+	return func(v *view.View) { v.Admin.RecordedAddresses = []view.AddressChange{c} }
 }
 
 func TestWhichAddressesHaveChanged(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // StrayHosts are the hosts outside the inventory that the member list or a member's
@@ -63,7 +63,7 @@ func isKnownToRun(v view.View, name string) bool {
 }
 
 func hiddenPeers(v view.View) []view.HiddenPeer {
-	if survey := view.ExtrasOf(&v).Survey; survey != nil {
+	if survey := v.Survey; survey != nil {
 		return survey.HiddenPeers
 	}
 	return nil

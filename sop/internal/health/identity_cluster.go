@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A difference that most members share is not repaired member by member.

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func withDataOf(id uint64) func(*node) { return func(n *node) { n.SetData(viewtest.ClusterID, id) } }

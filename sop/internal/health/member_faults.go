@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A MemberFaultID names a memberFault. It is also the ID of its diagnosis.
@@ -256,12 +256,12 @@ func isBetweenKills(v view.View, s view.MemberState) bool {
 func isDownAndStopped(_ view.View, s view.MemberState) bool { return !s.Alive && s.AwaitsStart() }
 
 func isSlow(v view.View, s view.MemberState) bool {
-	return slices.Contains(view.ExtrasOf(&v).SlowHosts, s.Host)
+	return slices.Contains(v.SlowHosts, s.Host)
 }
 
 // StallsAlone reports whether a slow member does not answer, while the others serve at full speed.
 func StallsAlone(v view.View, s view.MemberState) bool {
-	anotherIsSlow := slices.ContainsFunc(view.ExtrasOf(&v).SlowHosts, func(h string) bool { return h != s.Host })
+	anotherIsSlow := slices.ContainsFunc(v.SlowHosts, func(h string) bool { return h != s.Host })
 	return !s.Alive && v.Linear && !anotherIsSlow
 }
 

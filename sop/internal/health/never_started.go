@@ -5,7 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A member that has never started has no data either, but it has lost none.
@@ -33,7 +33,7 @@ func NoMemberHasStarted(v view.View) bool {
 
 // hasRecordOfCluster reports whether an earlier run has left a cluster ID, a snapshot or data that it set aside.
 func hasRecordOfCluster(v view.View) bool {
-	hasID := v.Admin.ClusterID != 0 || view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster != 0
+	hasID := v.Admin.ClusterID != 0 || v.Admin.LastSeenCopy.Cluster != 0
 	return hasID || len(view.BackupCopies(v)) > 0
 }
 

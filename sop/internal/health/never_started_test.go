@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func renamedData(n *node) { n.Dir.Entries = []string{"member.bak"} }
@@ -24,7 +24,7 @@ func TestWhetherAMemberHasNotJoinedYet(t *testing.T) {
 
 func TestWhetherNoMemberHasStarted(t *testing.T) {
 	row := viewtest.Rows(t, NoMemberHasStarted)
-	seenByLastRun := func(v *view.View) { view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster = viewtest.ClusterID }
+	seenByLastRun := func(v *view.View) { v.Admin.LastSeenCopy.Cluster = viewtest.ClusterID }
 	// The founders answer, and have no keys.
 	founders := func() *site { return healthy().Unrecorded().Unpublished().With(func(n *node) { n.Look.Revision = 1 }) }
 	row("the hosts are blank", blank(), true)

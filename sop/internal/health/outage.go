@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // An outageCause says why a cluster does not serve.
@@ -356,7 +356,7 @@ func quorumIfSlowKeptUp(v view.View) bool {
 		runs := s.Alive || isSlow(v, s)
 		return runs && !s.Member.Learner
 	})
-	return len(view.ExtrasOf(&v).SlowHosts) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
+	return len(v.SlowHosts) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
 }
 
 // HasSplitBrain reports whether the cluster that answers is not the recorded one, while a host

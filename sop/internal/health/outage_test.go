@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func outageRows(t *testing.T) func(string, *site, outageCause) {
@@ -17,7 +17,7 @@ func outageRows(t *testing.T) func(string, *site, outageCause) {
 
 func TestWhetherAMajorityHasItsData(t *testing.T) {
 	row := outageRows(t)
-	refusesSudo := func(n *node) { view.HostExtrasOf(&n.HostView).LacksSudo = true }
+	refusesSudo := func(n *node) { n.HostView.LacksSudo = true }
 	row("one member is stopped", healthy().Stop(C), noOutage)
 	row("the members ask for a password", healthy().Deny(), noOutage)
 	row("two members are stopped", healthy().Stop(B, C), OutageVotersDown)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // After a change of addresses, etcdrill updates etcd and the endpoint lists. It only names the other settings.
@@ -79,7 +79,7 @@ func (s *addressSearch) hasLeft(h view.HostView, address string) bool {
 }
 
 func (s *addressSearch) checkHBA(h view.HostView) {
-	files := cmp.Or(view.ExtrasOf(&s.v).Survey, &view.CopySurvey{}).HBAFiles[h.Name]
+	files := cmp.Or(s.v.Survey, &view.CopySurvey{}).HBAFiles[h.Name]
 	for _, i := range view.PatroniInstances(h) {
 		rules, place := i.HBARules(h.Facts, files[i.HBAFile()].Content)
 		for _, rule := range rules {

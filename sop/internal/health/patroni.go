@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A PostgresView is the state of a PostgreSQL cluster, as its Patroni instances report it.
@@ -151,7 +151,7 @@ func listedLeader(v view.View, p PostgresView) string {
 // leaderListedOn returns the leader on the page /cluster of a host's Patroni, if this observation has read it.
 func leaderListedOn(v view.View, name string) (dcs.Listed, bool) {
 	h := view.HostOrZero(v, name)
-	if view.HostExtrasOf(&h).PatroniClusterReadAt.Before(h.Taken) {
+	if h.PatroniClusterReadAt.Before(h.Taken) {
 		return dcs.Listed{}, false
 	}
 	c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // a bad page lists nobody
@@ -167,7 +167,7 @@ func leaderListedOn(v view.View, name string) (dcs.Listed, bool) {
 // since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
 func ReloadApplied(v view.View, h view.HostView, m dcs.Report, reloaded time.Time) bool {
 	loopWait := LoopWaitOf(v, h, view.ManagedPatroni(h))
-	hasLooped := ReportedAfter(h, view.HostExtrasOf(&h).PatroniLastLoop, reloaded)
+	hasLooped := ReportedAfter(h, h.PatroniLastLoop, reloaded)
 	return hasLooped || ReportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
 }
 

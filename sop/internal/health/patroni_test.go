@@ -11,8 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // shop is a PostgreSQL cluster with the instance a on A, and the replica b on B.
@@ -25,7 +25,7 @@ func listing(role, name, on string, age time.Duration) func(*node) {
 	return func(n *node) {
 		page := fmt.Appendf(nil, `{"members":[{"name":%q,"role":%q,"host":%q}]}`, name, role, on)
 		n.Facts.HTTP["http://"+B+":8008/cluster"] = host.Reply{Status: 200, Body: page}
-		view.HostExtrasOf(&n.HostView).PatroniClusterReadAt = viewtest.Now().Add(-age)
+		n.HostView.PatroniClusterReadAt = viewtest.Now().Add(-age)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestWhetherPatroniHasAppliedAReload(t *testing.T) {
 		"it has reached etcd after loop_wait":      {lastSeen: patroni.DefaultLoopWait + time.Second, want: true},
 	} {
 		var h view.HostView
-		view.HostExtrasOf(&h).PatroniLastLoop = reloaded.Add(c.lastLoop)
+		h.PatroniLastLoop = reloaded.Add(c.lastLoop)
 		m := dcs.Report{Member: dcs.Member{LastSeen: reloaded.Add(c.lastSeen)}}
 		require.Equal(t, c.want, ReloadApplied(view.View{}, h, m, reloaded), name)
 	}

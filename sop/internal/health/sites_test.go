@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // This file has the situations that several tables use.
@@ -41,7 +41,7 @@ const (
 )
 
 func noKeys(c *copies.Copy) { c.Empty, c.UnusedLog = true, true }
-func noSurvey(v *view.View) { view.ExtrasOf(v).Survey = nil }
+func noSurvey(v *view.View) { v.Survey = nil }
 func partitioned(n *node)   { n.IsPartitioned = true }
 func hiddenConfig(n *node) {
 	n.Facts.Files[config.ConfPath] = host.File{Problem: viewtest.Denied}
@@ -74,7 +74,7 @@ func discovered(conf string, origin member.Origin) func(*node) {
 	return func(n *node) {
 		found := &view.Discovery{}
 		found.Unit, found.Conf, found.Origin = config.UnitName, conf, origin
-		view.HostExtrasOf(&n.HostView).FoundInstallation = found
+		n.HostView.FoundInstallation = found
 	}
 }
 

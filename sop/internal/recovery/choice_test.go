@@ -7,15 +7,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // pausedWith applies the rule, with some waivers.
 func pausedWith(s Scope, pause view.Pause, waived ...string) Paused {
 	var v view.View
-	view.ExtrasOf(&v).WaivedSafeguards = waived
+	v.WaivedSafeguards = waived
 	return newPaused(v, s, pause)
 }
 
@@ -245,7 +245,7 @@ func TestWhichInstanceIsExcluded(t *testing.T) {
 	row := func(name string, other string, waived []string, want bool) {
 		p := pausedWith(scopeOf("", instance("a running primary", 1, 9), instance(other, 1, 5)), view.Pause{}, waived...)
 		var v view.View
-		view.ExtrasOf(&v).WaivedSafeguards = waived
+		v.WaivedSafeguards = waived
 		require.Equal(t, want, len(p.ToExclude(v)) > 0, name)
 	}
 	row("it has other records", "b stopped replica diverged", givingUp("b"), true)

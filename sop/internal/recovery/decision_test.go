@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // forkAt is where each timeline of these tests leaves the one before.
@@ -271,7 +271,7 @@ func TestDecide(t *testing.T) {
 func decideWith(s Scope, pause view.Pause, givenUp []string) (Paused, *plan.Refusal) {
 	var v view.View
 	waived := advice.WaiversPerHost(safeguard.PostgresLeader, givenUp)
-	view.ExtrasOf(&v).WaivedSafeguards = waived
+	v.WaivedSafeguards = waived
 	p := newPaused(v, s, pause)
 	for _, guard := range safeguardsFor(func(view.View) (Paused, bool) { return p, true }) {
 		if refusals := plan.RefusalsIn(plan.UnwaivedError(guard, guard.Holds(v), waived)); len(refusals) > 0 {

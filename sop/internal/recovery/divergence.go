@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The evidence that two instances have different records does not last. A primary recycles its segments.

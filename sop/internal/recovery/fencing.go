@@ -3,9 +3,9 @@ package recovery
 import (
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // This file decides which instances a repair fences, how, and whether the fences are enough.
@@ -82,7 +82,7 @@ func (s Scope) knownKeyHolder(v view.View) (name string, isKnown bool) {
 	if len(s.keys) > 0 {
 		return s.keys.Leader(), true
 	}
-	name, isKnown = view.ExtrasOf(&v).SurvivingLeaderKeys[s.Prefix]
+	name, isKnown = v.SurvivingLeaderKeys[s.Prefix]
 	return name, isKnown
 }
 
@@ -102,7 +102,7 @@ func (i Instance) canBeTagged(v view.View) bool {
 
 // IsLeftAlone is true for a Patroni that has no known unit, and for one that the user takes care of.
 func IsLeftAlone(v view.View, i Instance) bool {
-	waived := view.ExtrasOf(&v).WaivedSafeguards
+	waived := v.WaivedSafeguards
 	forHost := safeguard.OnHost(safeguard.PatroniPaused, i.Host)
 	return i.Config.Unit == "" || slices.Contains(waived, forHost) || slices.Contains(waived, safeguard.PatroniPaused)
 }
@@ -168,7 +168,7 @@ func (r Return) awaitsSilentPrimary(v view.View) bool {
 
 // HasWaiver reports whether the user allows the loss of the rows that only an instance has.
 func HasWaiver(v view.View, i Instance) bool {
-	return isWaived(view.ExtrasOf(&v).WaivedSafeguards, i.Host)
+	return isWaived(v.WaivedSafeguards, i.Host)
 }
 
 // ToExclude returns the readable instances whose own rows the user's waivers give up.

@@ -6,11 +6,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // stoppedEtcd is newOutage with all members stopped, and a replica that is set up to follow a.
@@ -22,7 +22,7 @@ func stoppedEtcd() *outage {
 
 func (o *outage) survivorShows(holder string) *outage {
 	o.site.Edit(func(v *view.View) {
-		view.ExtrasOf(v).SurvivingLeaderKeys = map[string]string{viewtest.ScopePrefix: holder}
+		v.SurvivingLeaderKeys = map[string]string{viewtest.ScopePrefix: holder}
 	})
 	return o
 }
@@ -41,11 +41,11 @@ func failed(on string, ids ...plan.StepID) func(*view.View) {
 	for _, id := range ids {
 		attempts[view.Attempt{StepID: string(id), Host: on, Prefix: viewtest.ScopePrefix}] = true
 	}
-	return func(v *view.View) { view.ExtrasOf(v).FailedAttempts = attempts }
+	return func(v *view.View) { v.FailedAttempts = attempts }
 }
 
 func waiving(waiver string) func(*view.View) {
-	return func(v *view.View) { view.ExtrasOf(v).WaivedSafeguards = []string{waiver} }
+	return func(v *view.View) { v.WaivedSafeguards = []string{waiver} }
 }
 
 func (o *outage) with(edits ...func(*view.View)) *outage {
@@ -204,7 +204,7 @@ func TestEqualReplicasAreRankedByPriority(t *testing.T) {
 func TestAHostIsOneHostByNameAndByAddress(t *testing.T) {
 	row := viewtest.RowsOf(t, func(resolved map[string][]string) string {
 		v := viewtest.New().View()
-		view.ExtrasOf(&v).ResolvedAddresses = resolved
+		v.ResolvedAddresses = resolved
 		return readSite(v).hostAt("db")
 	})
 	type names = map[string][]string

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A release without fences protected rows by renewing the leader key. If its run ended too early, the key expired.
@@ -24,7 +24,7 @@ func FateOf(v view.View, kept view.KeptKey) Fate {
 		return Fate{IsOpen: true}
 	}
 	live, _ := LiveScope(v, kept.Prefix)
-	return live.fateOf(kept, view.ExtrasOf(&v).WaivedSafeguards)
+	return live.fateOf(kept, v.WaivedSafeguards)
 }
 
 func (s Scope) fateOf(kept view.KeptKey, waived []string) Fate {

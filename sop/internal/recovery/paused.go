@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Paused is a scope that a recovery has paused, and that has not been resumed since.
@@ -26,7 +26,7 @@ type Paused struct {
 }
 
 func newPaused(v view.View, s Scope, pause view.Pause) Paused {
-	waived := slices.Clip(view.ExtrasOf(&v).WaivedSafeguards)
+	waived := slices.Clip(v.WaivedSafeguards)
 	for _, host := range s.excusedHosts(pause) {
 		waived = append(waived, safeguard.OnHost(safeguard.PostgresLeader, host))
 	}
@@ -300,7 +300,7 @@ func (s Scope) isRetainedSlot(slot string) bool {
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.
 func (p Paused) Obstacle(v view.View) error {
 	for _, s := range Safeguards(p.Prefix) {
-		if err := plan.UnwaivedError(s, s.Holds(v), view.ExtrasOf(&v).WaivedSafeguards); err != nil {
+		if err := plan.UnwaivedError(s, s.Holds(v), v.WaivedSafeguards); err != nil {
 			return plan.AsRefusal(v, s, err)
 		}
 	}

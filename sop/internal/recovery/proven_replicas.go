@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A broken replica is common, and must not make the repair of an outage slow. An instance is no doubt if it was

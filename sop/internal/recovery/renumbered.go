@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // An instance is known by its name and its system identifier. After the hosts have got new addresses, Patroni's

@@ -7,7 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // An outage is a scope before a repair. Unless it is changed, etcd has no quorum and a member that may still lead,

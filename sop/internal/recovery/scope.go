@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Scope is the instances that share one leader key: a PostgreSQL cluster, or a group of Citus.
@@ -247,7 +247,7 @@ func (s site) hostAt(address string) string {
 func aliasesOf(v view.View, hosts ...string) (all []string) {
 	for _, name := range hosts {
 		if name != "" {
-			resolved := slices.Clone(view.ExtrasOf(&v).ResolvedAddresses[name])
+			resolved := slices.Clone(v.ResolvedAddresses[name])
 			all = append(append(all, name), slices.DeleteFunc(resolved, view.IsLoopback)...)
 		}
 	}

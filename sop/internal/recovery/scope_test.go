@@ -7,7 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func usingOtherEtcd(p *viewtest.Patroni) { p.Endpoints = "10.9.9.9:2379" }
@@ -86,7 +86,7 @@ func TestWhetherAHostCountsForAScope(t *testing.T) {
 	outsideEtcd := func(v *view.View) { v.Wanted.Hosts = v.Wanted.Hosts[:1] }
 	formerMember := func(v *view.View) {
 		outsideEtcd(v)
-		view.AdminExtrasOf(&v.Admin).RecordedClientHosts = []view.ClientHost{{Name: hostB}}
+		v.Admin.RecordedClientHosts = []view.ClientHost{{Name: hostB}}
 	}
 	keyOfB := map[string]string{"members/b": `{"api_url":"http://` + hostB + `:8008/patroni"}`}
 	for name, c := range map[string]struct {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A site is the instances on all hosts.
@@ -33,7 +33,7 @@ func readSite(v view.View) site { return site{v, view.Derive(v, indexOf)} }
 
 func indexOf(v view.View) *index {
 	s := emptySite(v)
-	if focus := view.ExtrasOf(&v).Focus; focus != nil {
+	if focus := v.Focus; focus != nil {
 		s.whole = readSite(*focus.Site).index
 	}
 	for _, h := range v.Hosts {

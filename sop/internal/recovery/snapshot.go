@@ -3,7 +3,7 @@ package recovery
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // These functions read what a snapshot's keys say about the WAL. The record of the pause keeps it,

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A paused Patroni starts PostgreSQL only on a request to its REST API, but it adopts one that somebody else starts.

@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A certificate is renewed from the one on the host, which has the public key. So only the CA's
@@ -49,7 +49,7 @@ func RenewalTemplate(p view.KeyPair, v view.View) *x509.Certificate {
 // LastRenewal returns the pair's last renewal, if that can replace the certificate on the host.
 // Otherwise it returns the certificate on the host, without a time.
 func LastRenewal(p view.KeyPair, v view.View) view.RenewedCert {
-	r, current := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
+	r, current := v.Admin.RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
 	renewed := certs.Leaf(r.Cert)
 	fingerprint, _ := pki.Fingerprint(p.CertOnHost(v)) // current is nil after an error
 	canReplace := current != nil && certs.HasKey(renewed, current.PublicKey) &&

@@ -5,8 +5,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // CertSafeguards returns the rule for certificates as it can be checked before a run: on the
@@ -56,6 +56,6 @@ func canSign(v view.View) bool { return !v.Admin.External && v.Admin.Signer != n
 
 // WasSupplied reports whether a renewal has taken a certificate from the user.
 func WasSupplied(v view.View, p view.KeyPair, cert *x509.Certificate) bool {
-	last := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)]
+	last := v.Admin.RecordedCerts.Renewed[p.FileName(v)]
 	return last.Replaces != "" && cert.Equal(certs.Leaf(last.Cert))
 }

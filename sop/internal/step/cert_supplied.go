@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A user supplies a certificate for a member's key by putting it into files/pki. A renewal installs it and
@@ -26,7 +26,7 @@ var errNotPEM = errors.New("it has no certificate in PEM form")
 // SuppliedCert returns the certificate in files/pki, with its chain, if the user has put it there to replace
 // the host's, and why it cannot be installed.
 func SuppliedCert(p view.KeyPair, v view.View) (cert []byte, unfit error) {
-	file, current := view.AdminExtrasOf(&v.Admin).CertFiles[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
+	file, current := v.Admin.CertFiles[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
 	if len(file) == 0 || current == nil {
 		return nil, nil
 	}
@@ -43,7 +43,7 @@ func SuppliedCert(p view.KeyPair, v view.View) (cert []byte, unfit error) {
 
 // isMeantToReplace distinguishes a supplied certificate from one that etcdrill has issued, or that is out of date.
 func isMeantToReplace(p view.KeyPair, v view.View, stored, current *x509.Certificate) bool {
-	last := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)]
+	last := v.Admin.RecordedCerts.Renewed[p.FileName(v)]
 	isOwnRenewal := last.Replaces == "" && stored.Equal(certs.Leaf(last.Cert))
 	if isOwnRenewal || stored.Equal(current) {
 		return false
@@ -90,7 +90,7 @@ func checkReplacement(p view.KeyPair, v view.View, cert []byte, current *x509.Ce
 // IsOnlyCopy reports whether a renewal would overwrite a certificate in files/pki that exists nowhere else.
 func IsOnlyCopy(p view.KeyPair, v view.View) bool {
 	stored := certs.Leaf(p.StoredCert(v))
-	last := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)]
+	last := v.Admin.RecordedCerts.Renewed[p.FileName(v)]
 	isRecorded := last.Replaces == "" && stored.Equal(certs.Leaf(last.Cert))
 	return KeyIsInPKI(p, v) && !isRecorded && !stored.Equal(certs.Leaf(p.CertOnHost(v)))
 }
@@ -128,7 +128,6 @@ func CanSignUnlessSupplied(hosts ...string) plan.Safeguard {
 
 // requestRenewals adds to a refusal the requests for the certificates that an external CA has yet to renew.
 func requestRenewals(r *plan.Refusal, v view.View, hosts []string) {
-	extras := plan.RefusalExtrasOf(r)
 	for _, h := range hosts {
 		for _, p := range view.ManagedPairs(v, h) {
 			cert, unfit := SuppliedCert(p, v)
@@ -140,7 +139,7 @@ func requestRenewals(r *plan.Refusal, v view.View, hosts []string) {
 			if !KeyIsInPKI(p, v) {
 				request.KeyHost, request.KeyFile = h, p.Key
 			}
-			extras.SigningRequests = append(extras.SigningRequests, request)
+			r.SigningRequests = append(r.SigningRequests, request)
 		}
 	}
 }
@@ -173,7 +172,7 @@ func correctionHint(v view.View, hosts []string) advice.Text {
 	for _, h := range hosts {
 		for _, p := range view.ManagedPairs(v, h) {
 			if _, unfit := SuppliedCert(p, v); errors.Is(unfit, errNotPEM) {
-				file := view.AdminExtrasOf(&v.Admin).PKIDir.CertPath(p.FileName(v))
+				file := v.Admin.PKIDir.CertPath(p.FileName(v))
 				return hint.Add(". To print a DER file as PEM: %s, or a PKCS 7 file: %s",
 					advice.RunLocal("openssl", "x509", "-inform", "der", "-in", file),
 					advice.RunLocal("openssl", "pkcs7", "-print_certs", "-in", file))

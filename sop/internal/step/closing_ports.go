@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // These safeguards come before a member stops listening on a client port.
@@ -30,7 +30,7 @@ type clientList struct {
 // clientLists returns the lists of all known clients.
 func clientLists(v view.View) (all []clientList) {
 	for _, h := range v.Hosts {
-		for _, c := range view.HostExtrasOf(&h).FoundClients {
+		for _, c := range h.FoundClients {
 			all = append(all, clientList{h.Name, c.Path, plan.ClientEndpoints(h, c), "change the port in that list"})
 			if c.Kind == clients.VIPManager && c == plan.VIPManagerClient(h) && view.UnitRuns(v, h.Name, c.Unit) {
 				running := VIPRunningEndpoints(v, h.Name)
@@ -167,7 +167,7 @@ func hasOnlyManagedClients(v view.View, address string) bool {
 		isUnmanaged := func(c clients.Client) bool {
 			return c.Kind == clients.Other || c.Kind == clients.VIPManager && c != plan.VIPManagerClient(h)
 		}
-		return isAddressOf(v, name, address) && !slices.ContainsFunc(view.HostExtrasOf(&h).FoundClients, isUnmanaged)
+		return isAddressOf(v, name, address) && !slices.ContainsFunc(h.FoundClients, isUnmanaged)
 	})
 }
 

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A former member's key and root's password would still give its host access to all keys.
@@ -84,7 +84,7 @@ func filesAboutCredentials(v view.View, h string) []string {
 		files = append(files, pair.Cert)
 	}
 	hv := view.HostOrZero(v, h)
-	for _, c := range view.HostExtrasOf(&hv).FoundClients {
+	for _, c := range hv.FoundClients {
 		files = append(files, c.Files(hv.Facts)...)
 	}
 	return files
@@ -145,7 +145,7 @@ func hasUnknownClient(v view.View, h string) bool {
 // ClientUsing returns a client's configuration on a host that names a path, or "".
 func ClientUsing(v view.View, h, file string) string {
 	hv := view.HostOrZero(v, h)
-	for _, c := range view.HostExtrasOf(&hv).FoundClients {
+	for _, c := range hv.FoundClients {
 		namesFile := func(variable string) bool { return strings.Contains(variable, file) }
 		if slices.ContainsFunc(c.Env(hv.Facts), namesFile) {
 			return c.Path

@@ -4,11 +4,11 @@ import (
 	"path"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A updatePart holds the steps that update one kind of file on some hosts, and that notify the
@@ -48,7 +48,7 @@ func (r *EndpointUpdate) merge(o EndpointUpdate) {
 func (r EndpointUpdate) forPostgres(cluster string) EndpointUpdate {
 	for _, p := range r.parts {
 		for i := range p.steps {
-			plan.StepExtrasOf(&p.steps[i]).PostgresCluster = cluster
+			p.steps[i].PostgresCluster = cluster
 		}
 	}
 	return r
@@ -74,7 +74,7 @@ func (r EndpointUpdate) Steps() []plan.Step {
 // SplitByPostgres divides the steps into those of PostgreSQL clusters and the others.
 func (r EndpointUpdate) SplitByPostgres() (postgres, others []plan.Step) {
 	for _, s := range r.Steps() {
-		if plan.StepExtrasOf(&s).PostgresCluster != "" {
+		if s.PostgresCluster != "" {
 			postgres = append(postgres, s)
 		} else {
 			others = append(others, s)

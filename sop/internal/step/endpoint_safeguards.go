@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // --- safeguards ---
@@ -53,7 +53,7 @@ func HostsReachable(names []string) []plan.Safeguard {
 // WhyUnreachable returns the reason why a host cannot be used, and the remedy. A host that is only
 // in the member list was never contacted.
 func WhyUnreachable(v view.View, name string) (found, remedy string) {
-	if h, tried := v.Host(name); view.HostExtrasOf(&h).LacksSudo {
+	if h, tried := v.Host(name); h.LacksSudo {
 		return h.Problem, view.SudoHint
 	} else if tried {
 		return name + " cannot be reached: " + h.Problem, view.AccessAdvice(h, "bring the host back")
@@ -96,7 +96,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 func editByHandHint(v view.View, a plan.Refresh) string {
 	files := []string{plan.RefreshPath(a)}
 	h := view.HostOrZero(v, a.Host)
-	for _, c := range view.HostExtrasOf(&h).FoundClients {
+	for _, c := range h.FoundClients {
 		other := a
 		other.At = c.Path
 		status, _ := plan.ListStatusOf(v, other)
@@ -195,7 +195,7 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 						Hint:   advice.Say("compare the settings of the members: %s", advice.StatusAsRoot()),
 						Found:  fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason),
 					}.Build()
-				case c.Endpoint == "" && view.ExtrasOf(&v).Examined: // status does not probe every member
+				case c.Endpoint == "" && v.Examined: // status does not probe every member
 				case c.Link == probe.LinkUnknown && strict:
 					return plan.RefusalSpec{
 						Host:   a.Host,

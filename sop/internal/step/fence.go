@@ -8,16 +8,16 @@ import (
 	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // These steps set fences, and are the only ones that stop a Patroni. recovery/fencing.go decides who gets which.
@@ -93,7 +93,7 @@ func whenRead(planned recovery.Instance, holds func(recovery.Instance, view.View
 }
 
 func withAlternative(s plan.Step) plan.Step {
-	plan.StepExtrasOf(&s).HasAlternative = true
+	s.HasAlternative = true
 	return s
 }
 
@@ -129,7 +129,7 @@ func survivesSignal(i recovery.Instance) plan.Safeguard {
 func stopForRepair(v view.View, r recovery.Return, i recovery.Instance, target string) []plan.Step {
 	steps := blockPatroni(i)
 	for n := range steps { // a full or read-only disk must not keep etcd down
-		plan.StepExtrasOf(&steps[n]).IfItFails = "a reboot or a playbook can start Patroni of " + i.String() + " during the repair"
+		steps[n].IfItFails = "a reboot or a playbook can start Patroni of " + i.String() + " during the repair"
 	}
 	stop := plan.Reading(WithSafeguards(stopPatroni(i), noPrimaryServes(r.Prefix)), fact.OtherHosts(r.Hosts(v)...))
 	if target != string(advice.TargetPausePatroni) { // all other clusters wait for etcd; see awaitStops
@@ -182,7 +182,7 @@ func stopPatroni(i recovery.Instance) plan.Step {
 		Until:    patroniIsOff(i),
 		Patience: plan.Starting,
 	}
-	plan.StepExtrasOf(&stop).WasStopped = i.PatroniIsOff()
+	stop.WasStopped = i.PatroniIsOff()
 	return stop
 }
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A fence that is left behind turns failover off. So status and the last lines of a run name each one.
@@ -99,7 +99,7 @@ func UnseenFences(steps []plan.Step, v view.View) (all []PostgresProblem) {
 				Manual: "bring that host back",
 				Remedy: []advice.Command{advice.Run(advice.TargetStartCluster)},
 			})
-		case s.ID == plan.StepTagPatroni, plan.StepExtrasOf(&s).WasStopped:
+		case s.ID == plan.StepTagPatroni, s.WasStopped:
 		case !h.Facts.Units[call.Unit].Runs() && !view.FenceOf(h, call.Unit).Exists():
 			all = append(all, PostgresProblem{
 				Text:   "Patroni on " + s.Host + " is stopped",

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // ClientsOutliveRemoval requires that no unknown client is connected only to the member on a host. The run
@@ -102,7 +102,7 @@ func affectedClients(v view.View, stopped []string) (all []affectedClient) {
 		}
 	}
 	for _, h := range v.Hosts {
-		for _, c := range view.HostExtrasOf(&h).FoundClients {
+		for _, c := range h.FoundClients {
 			listed := listedVoters(v, h, c)
 			affected := affectedClient{host: h.Name}
 			switch {

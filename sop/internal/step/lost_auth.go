@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // AuthToBeLost returns the authentication that is lost with the cluster that is there, or
@@ -24,7 +24,7 @@ func AuthToBeLost(v view.View) *view.LostAuth {
 	if !on {
 		return nil
 	}
-	return &view.LostAuth{Users: view.ExtrasOf(&v).ObservedAuth.Users}
+	return &view.LostAuth{Users: v.ObservedAuth.Users}
 }
 
 // showsSignsOfAuth judges a cluster that cannot be asked: by etcd.pass, by its last snapshot, or else by the
@@ -50,7 +50,7 @@ func RecordAuth(v view.View) []plan.Stage {
 		return nil
 	}
 	recorded := func(v view.View) error {
-		if r := view.AdminExtrasOf(&v.Admin).RecordedLostAuth; r == nil || len(lost.Users) > 0 && !slices.Equal(r.Users, lost.Users) {
+		if r := v.Admin.RecordedLostAuth; r == nil || len(lost.Users) > 0 && !slices.Equal(r.Users, lost.Users) {
 			return errors.New("the users are not recorded yet")
 		}
 		return nil
@@ -93,7 +93,7 @@ func WhyAuthIsExpected(v view.View, lost *view.LostAuth) string {
 // AuthOffNotice describes a running cluster whose authentication is unexpectedly off. It
 // is empty for any other.
 func AuthOffNotice(v view.View) string {
-	why := WhyAuthIsExpected(v, view.AdminExtrasOf(&v.Admin).RecordedLostAuth)
+	why := WhyAuthIsExpected(v, v.Admin.RecordedLostAuth)
 	if on, known := view.AuthEnabled(v); on || !known || why == "" {
 		return ""
 	}

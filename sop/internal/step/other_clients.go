@@ -6,13 +6,13 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // etcdrill reloads or restarts one Patroni unit and one vip-manager unit on each host. The files
@@ -22,7 +22,7 @@ import (
 // the user has to attend to.
 func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 	for _, h := range v.Hosts {
-		for _, client := range view.HostExtrasOf(&h).FoundClients {
+		for _, client := range h.FoundClients {
 			a := c.RefreshFor(h.Name, client)
 			further := client != view.PatroniClient(h) && client != plan.VIPManagerClient(h)
 			if !further && client.PID == 0 && h.Facts.Files[client.Path].Exists {
@@ -63,7 +63,7 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 	}
 	elsewhere := sync.OnceValue(func() []string { return plan.OtherClusterURLs(v) })
 	for _, h := range v.Hosts {
-		for _, c := range view.HostExtrasOf(&h).FoundClients {
+		for _, c := range h.FoundClients {
 			endpoints := plan.ClientEndpoints(h, c)
 			isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }
 			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) || view.IsBehindProxy(h, c.Path) {

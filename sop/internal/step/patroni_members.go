@@ -6,17 +6,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Patroni caches the etcd member list, and reloading its configuration does not replace that
@@ -40,7 +40,7 @@ const PatroniAsks = 10*30*time.Second + 10*time.Second
 func PatroniHosts(v view.View) (names []string) {
 	for _, p := range v.Wanted.Postgres {
 		h := view.HostOrZero(v, p.Host)
-		if slices.ContainsFunc(view.HostExtrasOf(&h).FoundClients, func(c clients.Client) bool {
+		if slices.ContainsFunc(h.FoundClients, func(c clients.Client) bool {
 			if c.Kind != clients.Patroni || !view.RunsClient(h, c) {
 				return false
 			}

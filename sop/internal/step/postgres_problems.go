@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A PostgresProblem says why the clients of a PostgreSQL cluster cannot rely on it.
@@ -138,7 +138,7 @@ func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) 
 	actsOnAll := answersForVIPs || view.ReadsPostgresData(v) || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
 	inPlan := map[string]bool{}
 	for _, s := range pl.Steps() {
-		inPlan[plan.StepExtrasOf(&s).PostgresCluster] = true
+		inPlan[s.PostgresCluster] = true
 	}
 	for _, problem := range PostgresProblems(v) {
 		hasStep := inPlan[problem.Cluster]
@@ -199,7 +199,7 @@ func wasRecovered(v view.View, name string) bool {
 		return false
 	}
 	i := instanceOn(v, name)
-	mayStart := i.PatroniRuns || (!view.ExtrasOf(&v).OnlyRepairs && !staysStopped(v, name))
+	mayStart := i.PatroniRuns || (!v.OnlyRepairs && !staysStopped(v, name))
 	return i.Data.Config != nil && !i.IsRetired() && mayStart
 }
 

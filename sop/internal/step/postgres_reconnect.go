@@ -8,20 +8,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Patroni notices a new etcd cluster by itself. vip-manager reads the leader key once, and then
@@ -74,7 +74,7 @@ func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUp
 			hosts := plan.OtherHostsOf(s)
 			part.steps[i] = plan.Reading(s, fact.VIPManagerProbes)
 			part.steps[i].Until = func(v view.View) error {
-				isLeaderless := checkLeaderKey(health.PostgresState(v, plan.StepExtrasOf(&s).PostgresCluster)) != nil
+				isLeaderless := checkLeaderKey(health.PostgresState(v, s.PostgresCluster)) != nil
 				fellSilent := func(h string) bool {
 					return view.HostOrZero(planned, h).Reachable() && !view.HostOrZero(v, h).Reachable()
 				}

@@ -7,10 +7,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // PauseScope returns the step that pauses a scope in the running cluster.
@@ -141,7 +141,7 @@ func startChosen(v view.View, r recovery.Return) plan.Step {
 			return nil
 		},
 	}
-	plan.StepExtrasOf(&s).IfItFails = "Patroni of " + i.String() + " has not started"
+	s.IfItFails = "Patroni of " + i.String() + " has not started"
 	return plan.Reading(s, fact.OtherHosts(r.Hosts(v)...))
 }
 

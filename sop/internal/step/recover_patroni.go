@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // ResumeScopes returns the steps that resume the paused scopes of the cluster with this ID. Until
@@ -184,7 +184,7 @@ func (s pausedScope) inLane(v view.View, steps ...plan.Step) []plan.Step {
 	cluster := s.Cluster(v)
 	for i := range steps {
 		steps[i] = plan.Reading(steps[i], fact.OtherHosts(s.hosts...))
-		plan.StepExtrasOf(&steps[i]).PostgresCluster = cluster
+		steps[i].PostgresCluster = cluster
 	}
 	return plan.ForClient("patroni", plan.ForScope(s.Prefix, steps...)...)
 }
@@ -346,7 +346,7 @@ func (s pausedScope) unlessRefused(holds func(recovery.Paused, view.View) error)
 func (s pausedScope) hadObstacle(v view.View) bool {
 	scopes, _ := view.PausedScopes(v)
 	before := view.WithPausedScopes(*v.Before, scopes)
-	view.ExtrasOf(&before).WaivedSafeguards = view.ExtrasOf(&v).WaivedSafeguards
+	before.WaivedSafeguards = v.WaivedSafeguards
 	p, _ := recovery.PausedScope(before, s.Prefix)
 	return p.Obstacle(before) != nil
 }

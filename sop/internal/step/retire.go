@@ -2,13 +2,12 @@ package step
 
 import (
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // RetireHost is ClearHost for a host that gets no new member. It also removes the member's credentials.
@@ -110,6 +109,3 @@ func maskedByFirstRelease(v view.View, name string) bool {
 	isMasked := facts.Units[view.UnitName(v, name)].Load == "masked"
 	return hasLeft && isMasked && facts.Files[view.LayoutOn(v, name).Conf].Exists && !holdsData(v, name)
 }
-
-// Stamp formats a time for the names of directories that are set aside.
-func Stamp(t time.Time) string { return t.UTC().Format("20060102T150405Z") }

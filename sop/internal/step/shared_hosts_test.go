@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestPrimaryOnASharedHost(t *testing.T) {
@@ -22,7 +22,7 @@ func TestPrimaryOnASharedHost(t *testing.T) {
 		const page = `{"members":[{"name":"pg2","role":"leader","host":"` + sharedHost + `"}]}`
 		h := &v.Hosts[slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == replicaHost })]
 		h.Facts.HTTP[view.PatroniRESTURL(*v, *h, "cluster")] = host.Reply{Status: 200, Body: []byte(page)}
-		view.HostExtrasOf(h).PatroniClusterReadAt = h.Taken
+		h.PatroniClusterReadAt = h.Taken
 	}
 	withRoles := func(ofOtherCluster, ofKeyHolder string) *viewtest.Site {
 		other := func(p *viewtest.Patroni) { p.Scope = "other" }

@@ -6,22 +6,22 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // WhyDonorExcluded says why the data on a host is not used; empty if it may be.
 func WhyDonorExcluded(v view.View, name string) string {
 	switch {
-	case view.ExtrasOf(&v).BadDonors[name] != "":
+	case v.BadDonors[name] != "":
 		return "no snapshot could be made of it"
-	case slices.Contains(view.ExtrasOf(&v).WaivedSafeguards, safeguard.OnHost(safeguard.Survivors, name)):
+	case slices.Contains(v.WaivedSafeguards, safeguard.OnHost(safeguard.Survivors, name)):
 		return "waived"
 	}
 	return ""

@@ -1,17 +1,14 @@
 package step
 
 import (
-	"context"
 	"fmt"
-	"os/exec"
-	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // PlannedVersionMatches checks that the etcd that a new member has, or will get according to the
@@ -59,19 +56,4 @@ func checkMinorVersion(v view.View, name, version, what string) error {
 		}
 	}
 	return nil
-}
-
-// AskVersion returns the version of a local program that prints it as etcd does: "etcd
-// Version: 3.7.3".
-func AskVersion(ctx context.Context, program string) (string, error) {
-	out, err := exec.CommandContext(ctx, program, "--version").Output()
-	if err != nil {
-		return "", err
-	}
-	first, _, _ := strings.Cut(string(out), "\n")
-	_, version, ok := strings.Cut(first, "Version: ")
-	if !ok {
-		return "", fmt.Errorf("%s printed %q, which is not an etcd version", program, first)
-	}
-	return strings.TrimSpace(version), nil
 }

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // VIPRunningEndpoints returns the endpoint list that the vip-manager on a host runs with, as far as it is
@@ -131,7 +131,7 @@ func unknownRestartFor(v view.View, c plan.EndpointChange, h string) []plan.Step
 		condition = "it is not known to run with two of the remaining members in its list"
 	}
 	for i := range steps {
-		plan.StepExtrasOf(&steps[i]).OnlyIf = condition
+		steps[i].OnlyIf = condition
 	}
 	return steps
 }

@@ -13,8 +13,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 // Client returns a client that connects from the lab's client host to the members on hosts.
@@ -23,7 +24,7 @@ func (g *Cluster) Client(hosts ...string) (*clientv3.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return clientv3.New(clientv3.Config{Endpoints: scenarios.Endpoints(hosts...), TLS: config, Logger: zap.NewNop(),
+	return clientv3.New(clientv3.Config{Endpoints: rig.Endpoints(hosts...), TLS: config, Logger: zap.NewNop(),
 		Username: g.Login[0], Password: g.Login[1], DialTimeout: 10 * time.Second, MaxCallSendMsgSize: 4 << 20,
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(g.Lab.DialContext("client"))}})
 }
@@ -84,18 +85,18 @@ const Password = "not-for-the-journal"
 
 // AsUser returns an option that logs in as an etcd user. It raises the timeouts, because checking
 // a password is slow.
-func AsUser(rig *scenarios.Rig, user, password string) Option {
-	return func(o *scenarios.Operator) {
-		dial := rig.Lab.DialContext(embedded.Admin)
+func AsUser(rg *rig.Rig, user, password string) Option {
+	return func(o *rig.Operator) {
+		dial := rg.Lab.DialContext(embedded.Admin)
 		const patience = 10 * time.Second
 		o.Site.User = user
-		o.Site.Deadlines[sop.Looking] = patience
-		o.Site.Dial = func(_ context.Context, endpoint string) (sop.Etcd, error) {
-			config, err := rig.TLS()
+		o.Site.Deadlines[plan.Looking] = patience
+		o.Site.Dial = func(_ context.Context, endpoint string) (observe.Etcd, error) {
+			config, err := rg.TLS()
 			if err != nil {
 				return nil, err
 			}
-			return sop.DialMember(clientv3.Config{TLS: config, Username: user, Password: password, DialTimeout: patience}, endpoint, dial)
+			return observe.DialMember(clientv3.Config{TLS: config, Username: user, Password: password, DialTimeout: patience}, endpoint, dial)
 		}
 	}
 }
@@ -114,7 +115,7 @@ func TurnAuthOn(ctx context.Context, t *testing.T, c *clientv3.Client) {
 }
 
 // WithUsers returns a cluster with authentication enabled, a root user and a read-only user.
-func WithUsers(t *testing.T, token string) (*scenarios.Rig, *Cluster) {
+func WithUsers(t *testing.T, token string) (*rig.Rig, *Cluster) {
 	t.Helper()
 	rig := Build(t, ThreeHosts, Host13)
 	g := On(rig)

@@ -10,13 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // Act changes a host directly, as an administrator with a shell would.
-func Act(t *testing.T, rig *scenarios.Rig, name string, acts ...host.Act) {
+func Act(t *testing.T, rig *rig.Rig, name string, acts ...host.Act) {
 	t.Helper()
 	for _, a := range acts {
 		require.NoError(t, rig.Lab.Host(name).Do(t.Context(), a), "%s on %s", a, name)
@@ -24,7 +24,7 @@ func Act(t *testing.T, rig *scenarios.Rig, name string, acts ...host.Act) {
 }
 
 // Facts reads etcd's unit, files, directories and ports on a host.
-func Facts(t *testing.T, rig *scenarios.Rig, name string) host.Facts {
+func Facts(t *testing.T, rig *rig.Rig, name string) host.Facts {
 	t.Helper()
 	f, err := rig.Lab.Host(name).Look(t.Context(), host.Question{Units: []string{config.UnitName}, Dirs: []string{config.DefaultDataDir, config.ConfDir, WALDir},
 		Files: []string{config.ConfPath, config.EnvPath, config.UnitPath}, Ports: []int{2379, 2380}})
@@ -33,13 +33,13 @@ func Facts(t *testing.T, rig *scenarios.Rig, name string) host.Facts {
 }
 
 // UnitOf returns the state of etcd's unit on a host.
-func UnitOf(t *testing.T, rig *scenarios.Rig, name string) host.Unit {
+func UnitOf(t *testing.T, rig *rig.Rig, name string) host.Unit {
 	t.Helper()
 	return Facts(t, rig, name).Units[config.UnitName]
 }
 
 // Crash kills a member and stops its unit so that it is not restarted. The data is kept.
-func Crash(t *testing.T, rig *scenarios.Rig, name string) {
+func Crash(t *testing.T, rig *rig.Rig, name string) {
 	t.Helper()
 	require.NoError(t, rig.Lab.Member(t.Context(), name, syscall.SIGKILL))
 	Act(t, rig, name, host.Systemctl{Verb: host.Stop, Unit: config.UnitName})
@@ -47,7 +47,7 @@ func Crash(t *testing.T, rig *scenarios.Rig, name string) {
 }
 
 // StartOtherCluster starts an unrelated single-member cluster without TLS on a host.
-func StartOtherCluster(t *testing.T, rig *scenarios.Rig, name, token string) {
+func StartOtherCluster(t *testing.T, rig *rig.Rig, name, token string) {
 	t.Helper()
 	conf := strings.NewReplacer("HOST", name, "TOKEN", token).Replace(`name: other
 data-dir: /data/etcd
@@ -78,7 +78,7 @@ func SumOfFile(t *testing.T, path string) string {
 
 // RequireRetired checks that etcd on a host is permanently stopped and that its data is set
 // aside.
-func RequireRetired(t *testing.T, rig *scenarios.Rig, name string) {
+func RequireRetired(t *testing.T, rig *rig.Rig, name string) {
 	t.Helper()
 	f := Facts(t, rig, name)
 	u := f.Units[config.UnitName]

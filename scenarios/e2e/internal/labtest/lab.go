@@ -11,8 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -82,18 +81,18 @@ func NeedRootLab(t *testing.T) {
 }
 
 // Build starts an embedded lab without a cluster, and removes it when the test ends.
-func Build(t *testing.T, inventory string, spares ...string) *scenarios.Rig {
+func Build(t *testing.T, inventory string, spares ...string) *rig.Rig {
 	t.Helper()
-	return BuildSpec(t, scenarios.RigSpec{Inventory: []byte(inventory), Spares: spares})
+	return BuildSpec(t, rig.Spec{Inventory: []byte(inventory), Spares: spares})
 }
 
 // BuildSpec is Build for any spec.
-func BuildSpec(t *testing.T, spec scenarios.RigSpec) *scenarios.Rig {
+func BuildSpec(t *testing.T, spec rig.Spec) *rig.Rig {
 	t.Helper()
 	NeedNamespaces(t)
 	spec.Root, spec.Seed = t.TempDir(), 1
 	spec.Crowded = true // the tests of a package run several labs at once
-	rig, err := scenarios.Build(t.Context(), spec)
+	rig, err := rig.Build(t.Context(), spec)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -107,19 +106,19 @@ func BuildSpec(t *testing.T, spec scenarios.RigSpec) *scenarios.Rig {
 // WithEtcds returns a spec for real members of the given etcd version. The empty string means
 // the version that is linked in. Other versions are built on first use and kept in the user's
 // cache.
-func WithEtcds(t *testing.T, version string, more ...string) scenarios.RigSpec {
+func WithEtcds(t *testing.T, version string, more ...string) rig.Spec {
 	t.Helper()
 	if version == "" {
-		return scenarios.RigSpec{Inventory: []byte(ThreeHosts)}
+		return rig.Spec{Inventory: []byte(ThreeHosts)}
 	}
 	testenv.Slow(t)
-	versions, err := scenarios.Etcds(t.Context(), EtcdCache(t), t.Output(), append(more, version)...)
+	versions, err := rig.Etcds(t.Context(), EtcdCache(t), t.Output(), append(more, version)...)
 	require.NoError(t, err)
-	return scenarios.RigSpec{Inventory: []byte(ThreeHosts), Version: version, Versions: versions}
+	return rig.Spec{Inventory: []byte(ThreeHosts), Version: version, Versions: versions}
 }
 
 // logMembers logs the end of each member's log.
-func logMembers(t *testing.T, rig *scenarios.Rig) {
+func logMembers(t *testing.T, rig *rig.Rig) {
 	t.Helper()
 	const most = 40
 	for _, name := range rig.Lab.Info().Hosts {

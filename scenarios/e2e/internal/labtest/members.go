@@ -9,26 +9,26 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Observe takes one view of the cluster, as etcdrill does.
-func Observe(t *testing.T, rig *scenarios.Rig, opts ...Option) sop.View {
+func Observe(t *testing.T, rig *rig.Rig, opts ...Option) view.View {
 	t.Helper()
 	o := rig.Operator("look")
 	defer o.Site.Close()
 	for _, opt := range opts {
 		opt(o)
 	}
-	v, err := o.Site.Observe(t.Context(), sop.Scope{AllHosts: true})
+	v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true})
 	require.NoError(t, err)
 	return v
 }
 
 // Leader returns the host of the leader.
-func Leader(t *testing.T, v sop.View) string {
+func Leader(t *testing.T, v view.View) string {
 	t.Helper()
 	m, ok := v.Leader()
 	require.True(t, ok, "the voters do not agree on a leader")
@@ -36,7 +36,7 @@ func Leader(t *testing.T, v sop.View) string {
 }
 
 // Voters returns the hosts of the voters, sorted.
-func Voters(v sop.View) []string {
+func Voters(v view.View) []string {
 	var names []string
 	for _, m := range v.Voters() {
 		names = append(names, v.HostOf(m))
@@ -53,7 +53,7 @@ func Sorted(names []string) []string {
 
 // RequireConsistent checks that the inventory, the member lists and the files agree, and that
 // every member accepts a write.
-func RequireConsistent(t *testing.T, rig *scenarios.Rig) {
+func RequireConsistent(t *testing.T, rig *rig.Rig) {
 	t.Helper()
 	v := Observe(t, rig)
 	var wanted []string

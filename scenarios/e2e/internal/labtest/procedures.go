@@ -12,26 +12,31 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 )
 
 // An Option modifies an Operator before its run starts.
-type Option func(o *scenarios.Operator)
+type Option func(o *rig.Operator)
 
 // Waiving skips safeguards.
 func Waiving(names ...string) Option {
-	return func(o *scenarios.Operator) { o.Runner.Waive = names }
+	return func(o *rig.Operator) { o.Runner.Waive = names }
 }
 
 // StoppedAt interrupts a run at the step with this title, as a lost terminal would.
 func StoppedAt(title string) Option {
-	return func(o *scenarios.Operator) {
+	return func(o *rig.Operator) {
 		inner := o.Runner.Journal
-		o.Runner.Journal = sop.JournalFunc(func(r sop.Record) error {
-			if r.Title == title && (r.State == sop.Recorded || r.State == sop.Waiting) {
-				return sop.ErrInterrupted
+		o.Runner.Journal = journal.JournalFunc(func(r journal.Record) error {
+			if r.Title == title && (r.State == journal.Recorded || r.State == journal.Waiting) {
+				return plan.ErrInterrupted
 			}
 			return inner.Append(r)
 		})
@@ -39,25 +44,25 @@ func StoppedAt(title string) Option {
 }
 
 // WithoutConsent returns an option that withholds consent and stores the request in asked.
-func WithoutConsent(asked *sop.Consent) Option {
-	return func(o *scenarios.Operator) {
-		o.Runner.Agree = func(c sop.Consent) error {
+func WithoutConsent(asked *plan.Consent) Option {
+	return func(o *rig.Operator) {
+		o.Runner.Agree = func(c plan.Consent) error {
 			*asked = c
-			return sop.Agreement{Given: "etcd", Out: io.Discard}.Ask(context.Background(), c)
+			return plan.Agreement{Given: "etcd", Out: io.Discard}.Ask(context.Background(), c)
 		}
 	}
 }
 
 // Run runs a procedure and accepts every confirmation prompt.
-func Run(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...Option) (sop.Result, error) {
+func Run(t *testing.T, rig *rig.Rig, p plan.Procedure, opts ...Option) (engine.Result, error) {
 	t.Helper()
 	o := rig.Operator("run")
 	defer o.Site.Close()
-	o.Runner.Agree = func(sop.Consent) error { return nil }
-	file, err := journal(o, p)
+	o.Runner.Agree = func(plan.Consent) error { return nil }
+	file, err := openJournal(o, p)
 	require.NoError(t, err)
 	defer file.Close()
-	o.Runner.Journal = sop.Tee(file, o.Runner.Journal)
+	o.Runner.Journal = journal.Tee(file, o.Runner.Journal)
 	for _, opt := range opts {
 		opt(o)
 	}
@@ -69,7 +74,7 @@ func Run(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...Option) (sop
 			return
 		}
 		for _, r := range o.Told {
-			if r.State != sop.Skipped && r.State != sop.Answered {
+			if r.State != journal.Skipped && r.State != journal.Answered {
 				t.Log(r.Time.Format("05.000"), r.State, r.Step, "/", r.Of, r.Stage, "|", r.Title, r.Host, r.Detail, r.Took.Round(time.Millisecond))
 			}
 		}
@@ -77,18 +82,18 @@ func Run(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...Option) (sop
 	return res, err
 }
 
-// journal opens the journal file of a run. Later runs read it to learn about this run.
-func journal(o *scenarios.Operator, p sop.Procedure) (*sop.FileJournal, error) {
+// openJournal opens the journal file of a run. Later runs read it to learn about this run.
+func openJournal(o *rig.Operator, p plan.Procedure) (*journal.FileJournal, error) {
 	name, _, _ := strings.Cut(p.String(), " ")
-	dir := filepath.Join(o.Site.RunsDir(), time.Now().UTC().Format("20060102T150405.000000000Z-")+name)
+	dir := filepath.Join(o.Site.Observer().StateDir().RunsDir(), time.Now().UTC().Format("20060102T150405.000000000Z-")+name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	return sop.OpenJournal(filepath.Join(dir, "journal.jsonl"))
+	return journal.OpenJournal(filepath.Join(dir, "journal.jsonl"))
 }
 
 // MustRun runs a procedure that must succeed.
-func MustRun(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...Option) sop.Result {
+func MustRun(t *testing.T, rig *rig.Rig, p plan.Procedure, opts ...Option) engine.Result {
 	t.Helper()
 	res, err := Run(t, rig, p, opts...)
 	require.NoError(t, err, "%s", p)
@@ -96,10 +101,10 @@ func MustRun(t *testing.T, rig *scenarios.Rig, p sop.Procedure, opts ...Option) 
 }
 
 // RefusedBy runs a procedure that a safeguard must refuse. Cluster.Refused also compares all files.
-func RefusedBy(t *testing.T, rig *scenarios.Rig, p sop.Procedure, safeguard string) *sop.Refusal {
+func RefusedBy(t *testing.T, rig *rig.Rig, p plan.Procedure, safeguard string) *plan.Refusal {
 	t.Helper()
 	_, err := Run(t, rig, p)
-	var r *sop.Refusal
+	var r *plan.Refusal
 	require.ErrorAs(t, err, &r)
 	require.Equal(t, safeguard, r.Safeguard, "%v", err)
 	require.False(t, r.Changed)
@@ -107,7 +112,7 @@ func RefusedBy(t *testing.T, rig *scenarios.Rig, p sop.Procedure, safeguard stri
 }
 
 // RunCommand runs the program in the lab.
-func RunCommand(t *testing.T, g *Cluster, c scenarios.Command) scenarios.Outcome {
+func RunCommand(t *testing.T, g *Cluster, c rig.Command) rig.Outcome {
 	t.Helper()
 	c.Out = filepath.Join(t.TempDir(), "operator")
 	o, err := g.Command(t.Context(), c)
@@ -117,16 +122,16 @@ func RunCommand(t *testing.T, g *Cluster, c scenarios.Command) scenarios.Outcome
 }
 
 // Create returns createCluster with a fixed token.
-func Create(token string) sop.Procedure {
-	return sop.CreateCluster{Token: "etcd-20260101T000000Z-" + token, Stamp: sop.Stamp(time.Now())}
+func Create(token string) plan.Procedure {
+	return procedure.CreateCluster{Token: "etcd-20260101T000000Z-" + token, Stamp: plan.Stamp(time.Now())}
 }
 
 // CreateWithNewToken returns createCluster as the command builds it, with a new token.
-func CreateWithNewToken(t *testing.T, clean, safeguard *bool) sop.CreateCluster {
+func CreateWithNewToken(t *testing.T, clean, safeguard *bool) procedure.CreateCluster {
 	t.Helper()
 	token, err := config.NewToken(time.Now(), rand.Reader)
 	require.NoError(t, err)
-	return sop.CreateCluster{Clean: clean, Safeguard: safeguard, Token: token, Stamp: sop.Stamp(time.Now())}
+	return procedure.CreateCluster{Clean: clean, Safeguard: safeguard, Token: token, Stamp: plan.Stamp(time.Now())}
 }
 
 // EnsureCluster creates the cluster if it does not exist.
@@ -138,30 +143,32 @@ func EnsureCluster(t *testing.T, g *Cluster) {
 }
 
 // Remove returns removeMember for a host.
-func Remove(name string) sop.Procedure {
-	return sop.RemoveMember{Host: name, Stamp: sop.Stamp(time.Now())}
+func Remove(name string) plan.Procedure {
+	return procedure.RemoveMember{Host: name, Stamp: plan.Stamp(time.Now())}
 }
 
 // Destroy returns destroyCluster.
-func Destroy() sop.DestroyCluster { return sop.DestroyCluster{Stamp: sop.Stamp(time.Now())} }
+func Destroy() procedure.DestroyCluster {
+	return procedure.DestroyCluster{Stamp: plan.Stamp(time.Now())}
+}
 
 // Restore returns the procedure as the command builds it, with a new token.
-func Restore(t *testing.T, file string) sop.Restore {
+func Restore(t *testing.T, file string) procedure.Restore {
 	t.Helper()
 	token, err := config.NewRestoreToken(time.Now(), rand.Reader)
 	require.NoError(t, err)
-	p := sop.Restore{File: file, Since: time.Now(), Token: token, Stamp: sop.Stamp(time.Now())}
-	if p.Snapshot, err = sop.ReadSnapshot(file); err != nil {
+	p := procedure.Restore{File: file, Since: time.Now(), Token: token, Stamp: plan.Stamp(time.Now())}
+	if p.Snapshot, err = snapshotfile.ReadSnapshot(file); err != nil {
 		p.Problem = err.Error()
 	}
 	return p
 }
 
 // Upgrade returns the upgrade to a version.
-func Upgrade(version string) sop.Procedure { return sop.Upgrade{Version: version} }
+func Upgrade(version string) plan.Procedure { return procedure.Upgrade{Version: version} }
 
 // Titles returns the title of each step.
-func Titles(steps []scenarios.Step) []string {
+func Titles(steps []result.Step) []string {
 	var all []string
 	for _, s := range steps {
 		all = append(all, s.Title)

@@ -19,15 +19,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 // A Cluster is a rig with its last known state.
 type Cluster struct {
-	*scenarios.Rig
+	*rig.Rig
 	Known *State
 	Login [2]string // user and password, if authentication is enabled
 	// Logins is set if etcdrill authenticates. etcd writes each login to its raft log, but its
@@ -43,7 +44,7 @@ type State struct {
 }
 
 // On returns the cluster of a rig.
-func On(rig *scenarios.Rig) *Cluster { return &Cluster{Rig: rig} }
+func On(rig *rig.Rig) *Cluster { return &Cluster{Rig: rig} }
 
 // look returns the state once it is stable. A member commits its backend some time after the
 // last write, and records its storage version up to 10 s after it starts.
@@ -137,7 +138,7 @@ func (g *Cluster) Status(t *testing.T, name string) (u host.Unit, st *clientv3.S
 	}
 	ctx, stop := context.WithTimeout(t.Context(), 5*time.Second)
 	defer stop()
-	url := scenarios.Endpoints(name)[0]
+	url := rig.Endpoints(name)[0]
 	c, err := dial(ctx, url)
 	require.NoError(t, err)
 	defer c.Close()
@@ -191,7 +192,7 @@ func (g *Cluster) Change(f func()) {
 
 // Refused runs a procedure and requires that the given safeguard refuses it and that nothing
 // changes.
-func (g *Cluster) Refused(t *testing.T, p sop.Procedure, safeguard string, opts ...Option) *sop.Refusal {
+func (g *Cluster) Refused(t *testing.T, p plan.Procedure, safeguard string, opts ...Option) *plan.Refusal {
 	t.Helper()
 	for try := 1; ; try++ {
 		if g.Known == nil {
@@ -207,8 +208,8 @@ func (g *Cluster) Refused(t *testing.T, p sop.Procedure, safeguard string, opts 
 			}
 			require.Empty(t, diff[:min(len(diff), 5)], "%s was refused (%v) and yet something was touched", p, err)
 		}
-		require.ErrorIs(t, err, sop.ErrRefused, "%s", p)
-		var r *sop.Refusal
+		require.ErrorIs(t, err, plan.ErrRefused, "%s", p)
+		var r *plan.Refusal
 		require.ErrorAs(t, err, &r)
 		require.Equal(t, safeguard, r.Safeguard, "%s: %v", p, err)
 		require.False(t, r.Changed)
@@ -216,13 +217,13 @@ func (g *Cluster) Refused(t *testing.T, p sop.Procedure, safeguard string, opts 
 		require.NotEmpty(t, r.Found)
 		require.NotEmpty(t, r.Hint+r.Needed, "what to do instead")
 		require.NotEmpty(t, r.Show, "the command that shows it")
-		require.Equal(t, 3, sop.ExitStatus(err, res.Changed))
+		require.Equal(t, 3, output.ExitStatus(err, res.Changed))
 		return r
 	}
 }
 
 // Unchanged runs a procedure that must find nothing to do.
-func (g *Cluster) Unchanged(t *testing.T, p sop.Procedure, opts ...Option) {
+func (g *Cluster) Unchanged(t *testing.T, p plan.Procedure, opts ...Option) {
 	t.Helper()
 	for try := 1; ; try++ {
 		if g.Known == nil {

@@ -13,8 +13,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
-	"github.com/etcdrill/etcdrill/scenarios"
-	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 // PlaySpec returns the settings for a scenario with seed 1, in temporary directories.
@@ -24,23 +26,23 @@ func PlaySpec(t *testing.T) execute.PlaySpec {
 }
 
 // ContainerSuite selects the container lab, or skips the test.
-func ContainerSuite(t *testing.T) scenarios.SuiteSpec {
+func ContainerSuite(t *testing.T) runner.SuiteSpec {
 	if _, err := container.Answers(t.Context()); err != nil {
 		t.Skip("NOT TESTED: this test needs Docker:", err)
 	}
 	root, err := os.MkdirTemp("", "runbooks") // sockets need a short path
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
-	return scenarios.SuiteSpec{Lab: "container", Machines: scenarios.MachineSpec{Root: root, Cache: EtcdCache(t), Path: os.Getenv("PATH")}}
+	return runner.SuiteSpec{Lab: "container", Machines: rig.MachineSpec{Root: root, Cache: EtcdCache(t), Path: os.Getenv("PATH")}}
 }
 
 // RunScenarios runs the scenarios that match a pattern, and returns their summaries by name.
-func RunScenarios(t *testing.T, spec scenarios.SuiteSpec, pattern string) map[string]*scenarios.Summary {
+func RunScenarios(t *testing.T, spec runner.SuiteSpec, pattern string) map[string]*result.Summary {
 	spec.Pattern, spec.Report = pattern, t.Output()
-	spec.PlaySpec = scenarios.PlaySpec{Seed: 1, Executable: Program(t), Root: t.TempDir(), Out: OutputDir(t), Cache: EtcdCache(t)}
-	res, err := scenarios.RunSuite(t.Context(), spec)
+	spec.PlaySpec = execute.PlaySpec{Seed: 1, Executable: Program(t), Root: t.TempDir(), Out: OutputDir(t), Cache: EtcdCache(t)}
+	res, err := runner.RunSuite(t.Context(), spec)
 	require.NoError(t, err)
-	sums := map[string]*scenarios.Summary{}
+	sums := map[string]*result.Summary{}
 	for _, r := range res.Results {
 		sums[r.Scenario.Name] = &r.Summary
 	}
@@ -48,13 +50,13 @@ func RunScenarios(t *testing.T, spec scenarios.SuiteSpec, pattern string) map[st
 }
 
 // RequireLabsAgree requires the same outcome of each scenario that ran on both labs.
-func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Summary) {
+func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summary) {
 	t.Helper()
 	compared := 0
 	var disagreements []string
 	for name, real := range container {
 		simulated, ran := embedded[name]
-		if !ran || real.Verdict == scenarios.Skipped || simulated.Verdict == scenarios.Skipped {
+		if !ran || real.Verdict == result.Skipped || simulated.Verdict == result.Skipped {
 			continue
 		}
 		if isStarved(simulated) || isStarved(real) {
@@ -73,27 +75,27 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Su
 	require.GreaterOrEqual(t, compared, 2, "too few scenarios ran on both labs")
 }
 
-func isStarved(sum *scenarios.Summary) bool {
-	return sum.Verdict == scenarios.Unknown && strings.Contains(strings.Join(sum.Reasons, " "), "starved of CPU")
+func isStarved(sum *result.Summary) bool {
+	return sum.Verdict == result.Unknown && strings.Contains(strings.Join(sum.Reasons, " "), "starved of CPU")
 }
 
 // LabsAgree reports whether both labs have decided, and with the same outcome.
-func LabsAgree(simulated, real *scenarios.Summary) bool {
-	isDecided := simulated.Verdict == scenarios.Pass || simulated.Verdict == scenarios.Violation
+func LabsAgree(simulated, real *result.Summary) bool {
+	isDecided := simulated.Verdict == result.Pass || simulated.Verdict == result.Violation
 	return isDecided && OutcomeOf(simulated) == OutcomeOf(real)
 }
 
 // OutcomeOf returns a run's verdict. A pass includes its warnings and its expected violations.
-func OutcomeOf(sum *scenarios.Summary) string {
+func OutcomeOf(sum *result.Summary) string {
 	var notes []string
-	if sum.Verdict != scenarios.Pass {
+	if sum.Verdict != result.Pass {
 		return string(sum.Verdict)
 	}
 	for _, f := range sum.Warnings {
 		notes = append(notes, f.Checker)
 	}
 	for _, f := range sum.Checks {
-		if f.Verdict == scenarios.Violation {
+		if f.Verdict == result.Violation {
 			notes = append(notes, f.Checker)
 		}
 	}
@@ -102,24 +104,24 @@ func OutcomeOf(sum *scenarios.Summary) string {
 }
 
 // RunEmbedded is RunScenarios on embedded labs.
-func RunEmbedded(t *testing.T, pattern string) map[string]*scenarios.Summary {
-	return RunScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern)
+func RunEmbedded(t *testing.T, pattern string) map[string]*result.Summary {
+	return RunScenarios(t, runner.SuiteSpec{Lab: "embedded"}, pattern)
 }
 
 // RunOnTwoContainerLabs divides the scenarios between two labs. Such a lab runs one scenario at
 // a time, and uses about one processor.
-func RunOnTwoContainerLabs(t *testing.T, pattern string) map[string]*scenarios.Summary {
-	specs := []scenarios.SuiteSpec{ContainerSuite(t), ContainerSuite(t)}
-	shares := make([]map[string]*scenarios.Summary, len(specs))
+func RunOnTwoContainerLabs(t *testing.T, pattern string) map[string]*result.Summary {
+	specs := []runner.SuiteSpec{ContainerSuite(t), ContainerSuite(t)}
+	shares := make([]map[string]*result.Summary, len(specs))
 	var labs sync.WaitGroup
 	for i, spec := range specs {
-		spec.Shard = scenarios.Shard{Index: i + 1, Count: len(specs)}
+		spec.Shard = runner.Shard{Index: i + 1, Count: len(specs)}
 		labs.Go(func() {
 			t.Run(fmt.Sprint("lab", i+1), func(t *testing.T) { shares[i] = RunScenarios(t, spec, pattern) })
 		})
 	}
 	labs.Wait()
-	all := map[string]*scenarios.Summary{}
+	all := map[string]*result.Summary{}
 	for _, share := range shares {
 		require.NotEmpty(t, share, "a lab has run no scenario")
 		maps.Copy(all, share)

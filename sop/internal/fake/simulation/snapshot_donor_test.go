@@ -12,9 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // powerCut stops all of three members. etcd cannot open the backends on some hosts.

@@ -1,6 +1,6 @@
 package viewtest
 
-import "github.com/etcdrill/etcdrill/sop/internal/view"
+import "github.com/etcdrill/etcdrill/sop/view"
 
 // LedBy makes a host's member the leader, however few members answer.
 func (s *Site) LedBy(name string) *Site {

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Change is an argument of Site.Edit. It sets single facts in the finished View.
@@ -87,7 +87,7 @@ func ConfLine(name, line string) Change {
 
 // Installation edits how etcd is installed on a host.
 func Installation(name string, edit func(in *member.Installation)) Change {
-	return func(v *view.View) { edit(view.ExtrasOf(v).Installations[name]) }
+	return func(v *view.View) { edit(v.Installations[name]) }
 }
 
 // DirOn puts a directory on a host.

@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Node is all that is known about one host and its member.
@@ -122,10 +122,9 @@ func (n *Node) addTo(v *view.View) {
 	if !n.Reachable() {
 		installation.Next, installation.Problem = settings.Config{}, &view.UnreachableError{Host: n.Name, Problem: n.Problem}
 	}
-	extras := view.ExtrasOf(v)
-	extras.Installations[n.Name] = &installation
+	v.Installations[n.Name] = &installation
 	if n.copy != nil {
-		extras.Survey.OnHosts = append(extras.Survey.OnHosts, *n.copy)
+		v.Survey.OnHosts = append(v.Survey.OnHosts, *n.copy)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The scope and the data directory of a Patroni, unless a test changes them.
@@ -96,8 +96,7 @@ func (n *Node) addPatronisTo(v *view.View) {
 	at := slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == n.Name })
 	for _, p := range n.patronis {
 		h := &v.Hosts[at]
-		extras := view.HostExtrasOf(h)
-		extras.FoundClients = append(extras.FoundClients, p.Client)
+		h.FoundClients = append(h.FoundClients, p.Client)
 		if !h.Reachable() {
 			continue
 		}

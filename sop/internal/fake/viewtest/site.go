@@ -7,8 +7,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The hosts. New has members on A, B and C, with the IDs 1, 2 and 3.
@@ -98,24 +98,22 @@ func (s *Site) Snapshot(revision int64, changes ...func(*view.Saved)) *Site {
 // Survey changes what status has found out about the copies of the data.
 func (s *Site) Survey(change func(*view.CopySurvey)) *Site {
 	return s.Edit(func(v *view.View) {
-		extras := view.ExtrasOf(v)
-		extras.Survey = cmp.Or(extras.Survey, &view.CopySurvey{})
-		change(extras.Survey)
+		v.Survey = cmp.Or(v.Survey, &view.CopySurvey{})
+		change(v.Survey)
 	})
 }
 
 // Slow marks members as slow.
 func (s *Site) Slow(hosts ...string) *Site {
-	return s.Edit(func(v *view.View) { view.ExtrasOf(v).SlowHosts = hosts })
+	return s.Edit(func(v *view.View) { v.SlowHosts = hosts })
 }
 
 // View returns the observation. The member list, the quorum and the leader follow from who answers.
 func (s *Site) View() view.View {
 	v := view.View{Taken: Now(), Wanted: defaultGroup(), Inventory: view.InventoryFile{Path: "/site/pigsty.yml"}}
 	v.Admin.ClusterID = ClusterID
-	extras := view.ExtrasOf(&v)
-	extras.Survey = &view.CopySurvey{}
-	extras.Installations = map[string]*member.Installation{view.AnyHost: &newNode(view.AnyHost, 0).Installation}
+	v.Survey = &view.CopySurvey{}
+	v.Installations = map[string]*member.Installation{view.AnyHost: &newNode(view.AnyHost, 0).Installation}
 	for _, n := range s.nodes {
 		n.addTo(&v)
 	}
@@ -124,7 +122,7 @@ func (s *Site) View() view.View {
 		n.addPatronisTo(&v)
 	}
 	parsed, _ := inventory.Parse(v.Inventory.Path, []byte("etcd: {hosts: {}}")) // it is valid
-	view.InventoryExtrasOf(&v.Inventory).LoadedInventory = &view.ParsedInventory{Inventory: parsed, Group: new(v.Wanted)}
+	v.Inventory.LoadedInventory = &view.ParsedInventory{Inventory: parsed, Group: new(v.Wanted)}
 	for _, edit := range s.edits {
 		edit(&v)
 	}

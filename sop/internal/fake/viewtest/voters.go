@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Stranger is a host that no cluster has.
@@ -30,9 +30,8 @@ func Voters(n int) *Site {
 	s := &Site{leader: IDOf(A)}
 	return s.Add(hosts...).With(func(n *Node) { n.install(hosts) }).Unrecorded().Edit(func(v *view.View) {
 		v.Inventory = view.InventoryFile{Path: "pigsty.yml", Edit: "edit"}
-		extras := view.ExtrasOf(v)
-		extras.Survey, extras.MembersQueriedAt = nil, Now()
-		delete(extras.Installations, view.AnyHost) // so that it follows the inventory
+		v.Survey, v.MembersQueriedAt = nil, Now()
+		delete(v.Installations, view.AnyHost) // so that it follows the inventory
 	})
 }
 

@@ -1,8 +1,8 @@
 package census
 
 import (
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Cell is what one source says about one etcd or one Patroni. The zero Cell was not read.

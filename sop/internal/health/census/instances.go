@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // An Instance is the row of one Patroni.
@@ -196,7 +196,7 @@ func isAddressOf(v view.View, host, url string) bool {
 	facts, name := view.HostOrZero(v, host).Facts, view.HostOfURL(url)
 	own := append([]string{host, v.Spec(host).Addr, facts.System.Hostname}, facts.Addrs...)
 	isOwn := func(address string) bool { return slices.Contains(own, address) }
-	return isOwn(name) || slices.ContainsFunc(view.ExtrasOf(&v).ResolvedAddresses[name], isOwn)
+	return isOwn(name) || slices.ContainsFunc(v.ResolvedAddresses[name], isOwn)
 }
 
 // restCell is absent only if nothing listens at an address that is known to be the instance's.

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 type patroniChange = func(*viewtest.Patroni)
@@ -16,7 +16,7 @@ type patroniChange = func(*viewtest.Patroni)
 // onA starts the instance a on A. This etcd has no member key.
 func onA(changes ...patroniChange) *site {
 	return healthy().Patroni("a", A, changes...).Edit(func(v *view.View) {
-		view.ExtrasOf(v).ListedKeys = view.ListedKeys{
+		v.ListedKeys = view.ListedKeys{
 			Namespaces: []string{"/pg/"},
 			ByPrefix:   map[string]dcs.Keys{viewtest.ScopePrefix: {}},
 		}
@@ -26,7 +26,7 @@ func onA(changes ...patroniChange) *site {
 // key adds the member key of an instance, which advertises an address.
 func key(name, address string) func(*view.View) {
 	return func(v *view.View) {
-		view.ExtrasOf(v).ListedKeys.ByPrefix[viewtest.ScopePrefix]["members/"+name] = `{"api_url":"http://` + address + `:8008/patroni"}`
+		v.ListedKeys.ByPrefix[viewtest.ScopePrefix]["members/"+name] = `{"api_url":"http://` + address + `:8008/patroni"}`
 	}
 }
 
@@ -93,13 +93,13 @@ func TestWhetherAPatroniMayUseTheCluster(t *testing.T) {
 func TestWhichStoreAFileNames(t *testing.T) {
 	row := viewtest.Rows(t, func(v view.View) string { return marks(Instances(v)[0].Store) })
 	secondAddress := func(n *node) { n.Facts.Addrs = append(n.Facts.Addrs, "10.1.0.2") }
-	resolves := func(v *view.View) { view.ExtrasOf(v).ResolvedAddresses = map[string][]string{"etcd-b": {B}} }
+	resolves := func(v *view.View) { v.ResolvedAddresses = map[string][]string{"etcd-b": {B}} }
 	hiddenVariables := func(p *viewtest.Patroni) { p.Service.EnvFiles = []string{"/etc/patroni.env"} }
 	hideThem := func(n *node) { n.Facts.Files["/etc/patroni.env"] = host.File{Problem: viewtest.Denied} }
 	secondGroup := func(v *view.View) {
 		const text = "other: {hosts: {10.9.9.9: {etcd_seq: 1}}, vars: {etcd_cluster: other}}"
 		inv, _ := inventory.Parse("pigsty.yml", []byte(text))
-		view.InventoryExtrasOf(&v.Inventory).LoadedInventory.Inventory = inv
+		v.Inventory.LoadedInventory.Inventory = inv
 	}
 	row("a member's URL", onA(), "+")
 	row("a member outside the inventory", onA(listing(C+":2379")).Omit(C), "+")
@@ -142,7 +142,7 @@ func TestWhoseMemberKeyItIs(t *testing.T) {
 	})
 	const nat = "10.8.8.8"
 	advertises := func(p *viewtest.Patroni) { p.Connect = nat + ":8008" }
-	listsAllKeys := func(v *view.View) { view.ExtrasOf(v).ListedKeys.Namespaces = []string{""} }
+	listsAllKeys := func(v *view.View) { v.ListedKeys.Namespaces = []string{""} }
 	unnamed := func(p *viewtest.Patroni) { p.Name = "" }
 	row("it has the host's address", withKey(listing(elsewhere)), "+")
 	row("it has the advertised address", onA(listing(elsewhere), advertises).Edit(key("a", nat)), "+")

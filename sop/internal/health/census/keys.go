@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // withKeys gives each instance its member key, and adds a row for each key that is left.
@@ -38,7 +38,7 @@ func withKeys(v view.View, rows []Instance) []Instance {
 // advertisedURLs returns the URL of the REST API in each member key, by key. It is "" if that cannot be decoded.
 func advertisedURLs(v view.View) map[string]string {
 	urls := map[string]string{}
-	for prefix, keys := range view.ExtrasOf(&v).ListedKeys.ByPrefix {
+	for prefix, keys := range v.ListedKeys.ByPrefix {
 		for _, name := range keys.MemberNames() {
 			member, _ := keys.Member(name) // the key still gets its row
 			urls[prefix+dcs.MembersDir+name] = member.APIURL
@@ -51,7 +51,7 @@ func (r Instance) keyName() string { return r.Config.Prefix + dcs.MembersDir + r
 
 // keyCell does not go by the name alone: a cloned host, or a cluster on another etcd, can have the same one.
 func keyCell(v view.View, r Instance, rows []Instance) Cell {
-	listed := view.ExtrasOf(&v).ListedKeys
+	listed := v.ListedKeys
 	key := r.keyName()
 	exists := listed.ByPrefix[r.Config.Prefix].HasMember(r.Name)
 	member, invalid := listed.ByPrefix[r.Config.Prefix].Member(r.Name)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const A, B, C, D = viewtest.A, viewtest.B, viewtest.C, viewtest.D

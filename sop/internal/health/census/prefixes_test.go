@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const leaderKey = viewtest.ScopePrefix + "leader"
@@ -70,7 +70,7 @@ func TestWhetherVIPManagerWatchesItsPatroni(t *testing.T) {
 	})
 	right, other := vipManagers(leaderKey, "a", A), vipManagers("/pg/crm/leader", "a", A)
 	inContainer := func(v *view.View) {
-		view.ExtrasOf(v).ListedKeys.ByPrefix["/pg/crm/"] = dcs.Keys{"members/a": `{"api_url":"http://` + A + `:8009"}`}
+		v.ListedKeys.ByPrefix["/pg/crm/"] = dcs.Keys{"members/a": `{"api_url":"http://` + A + `:8009"}`}
 	}
 	row("both agree", withKey().Edit(right), "")
 	row("it waits for another name", withKey().Edit(vipManagers(leaderKey, "b", A)), A+": trigger-value b")

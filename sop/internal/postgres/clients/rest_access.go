@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
 // A RESTAccess says where an instance's REST API is, whom it accepts, and what etcdrill presents to it.

@@ -3,8 +3,8 @@ package clients
 import (
 	"cmp"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
 // RunsIn returns the unit whose stop ends the client. That may be a supervisor's.

@@ -1,0 +1,133 @@
+package rehearse
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+)
+
+// runbookSetup is the twinSetup of a target from package sop/runbook.
+func runbookSetup() twinSetup {
+	return twinSetup{
+		prepare: func(rh *rehearsal, _ RehearseSpec) error {
+			data := rh.twinData()
+			rh.Limits = append(rh.Limits, slices.Compact(slices.Sorted(slices.Values(data.Limits)))...)
+			if len(data.Keys) > 0 {
+				rh.Limits = append(rh.Limits, "the values of the keys that the runbook reads: they are empty, unless -snapshot has them")
+			}
+			return nil
+		},
+		adjust: func(rh *rehearsal, ex *execute.Executor, main *execute.Invocation) []execute.Step {
+			answers, _ := json.Marshal(rh.twinData().Answers) // a map of strings to bools always has a JSON form
+			env := map[string]string{targetinfo.EnvRehearsal: string(answers)}
+			maps.Copy(env, ex.Env)
+			ex.Env = env
+			if rh.production == nil || !rh.Serves() {
+				return nil
+			}
+			copyData := func(ctx context.Context, ex *execute.Executor) error { return copyToTwin(ctx, ex, rh.twinData()) }
+			// Under load, it follows the start of the lab's PostgreSQL.
+			return []execute.Step{execute.Action{Name: "copy the names of keys, users and roles", UnderLoad: main.UnderLoad, Do: copyData}}
+		},
+	}
+}
+
+func (rh *rehearsal) twinData() targetinfo.TwinData {
+	if rh.production == nil {
+		return targetinfo.TwinData{}
+	}
+	return *targetinfo.TwinDataOf(rh.production)
+}
+
+// copyToTwin adds what the twin lacks. Its values and passwords stay.
+func copyToTwin(ctx context.Context, ex *execute.Executor, data targetinfo.TwinData) error {
+	leader, _, _, err := ex.Roles(ctx)
+	if err != nil {
+		return err
+	}
+	etcd, err := ex.Rig.Client(ctx, leader)
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	c, isUpstream := etcd.(*clientv3.Client)
+	if !isUpstream {
+		return fmt.Errorf("the lab's client %T cannot manage users", etcd)
+	}
+	keys := maps.Clone(data.Keys)
+	if ex.Postgres != nil && ex.Postgres.Database != nil { // an empty value would mislead the lab's own Patroni
+		maps.DeleteFunc(keys, func(key string, _ bool) bool { return strings.HasPrefix(key, ex.Postgres.Database.Prefix) })
+	}
+	if err := errors.Join(copyKeys(ctx, c, keys), copyRoles(ctx, c, data), copyUsers(ctx, c, data)); err != nil {
+		return fmt.Errorf("give the twin what the runbook reads: %w", err)
+	}
+	return nil
+}
+
+// copyKeys writes empty keys. Those that have a lease in production get one that outlasts the rehearsal.
+func copyKeys(ctx context.Context, c *clientv3.Client, hasLease map[string]bool) error {
+	if len(hasLease) == 0 {
+		return nil
+	}
+	lease, err := c.Grant(ctx, int64(24*time.Hour/time.Second))
+	if err != nil {
+		return err
+	}
+	const perTransaction = 32 // etcd allows 128 operations
+	for batch := range slices.Chunk(slices.Sorted(maps.Keys(hasLease)), perTransaction) {
+		var ops []clientv3.Op
+		for _, key := range batch {
+			put := clientv3.OpPut(key, "")
+			if hasLease[key] {
+				put = clientv3.OpPut(key, "", clientv3.WithLease(lease.ID))
+			}
+			isAbsent := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
+			ops = append(ops, clientv3.OpTxn([]clientv3.Cmp{isAbsent}, []clientv3.Op{put}, nil))
+		}
+		if _, err := c.Txn(ctx).Then(ops...).Commit(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyRoles(ctx context.Context, c *clientv3.Client, data targetinfo.TwinData) error {
+	for role, permissions := range data.Roles {
+		if _, err := c.RoleAdd(ctx, role); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
+			return err
+		}
+		for _, p := range permissions {
+			kind := clientv3.PermissionType(p.PermType)
+			if _, err := c.RoleGrantPermission(ctx, role, string(p.Key), string(p.RangeEnd), kind); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func copyUsers(ctx context.Context, c *clientv3.Client, data targetinfo.TwinData) error {
+	for user, roles := range data.Users {
+		if _, err := c.UserAdd(ctx, user, rand.Text()); err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
+			return err
+		}
+		for _, role := range roles {
+			if _, err := c.UserGrantRole(ctx, user, role); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A start or a reload brings all of a program's files into effect, also an edit that somebody has made since the
+// review. So the plan's digest covers those files. It leaves out what the plan itself writes: the steps cover that,
+// and a run that continues must find the same digest.
+
+// withActivations notes on each step what it brings into effect.
+func withActivations(pl plan.Plan, v view.View) plan.Plan {
+	own := ownEditsOf(pl, v)
+	pl.Stages = slices.Clone(pl.Stages)
+	for i := range pl.Stages {
+		steps := slices.Clone(pl.Stages[i].Steps)
+		for j := range steps {
+			steps[j].Activates = activationBy(steps[j], own, v)
+		}
+		pl.Stages[i].Steps = steps
+	}
+	return pl
+}
+
+func activationBy(s plan.Step, own map[string]ownEdits, v view.View) plan.Activation {
+	switch s.ID {
+	case plan.StepReloadPatroni, plan.StepRestartPatroni, plan.StepStartPatroni, plan.StepTagPatroni:
+		return clientActivation(v, s.Host, clients.Patroni)
+	case plan.StepRestartVIPManager:
+		return clientActivation(v, s.Host, clients.VIPManager)
+	}
+	switch a := s.Act.(type) {
+	case plan.NoteRestore: // its record has the settings of the old members
+		hidesSettings := func(h view.HostView) bool { return settingsNeedRoot(v, h.Name) }
+		return plan.Activation{NeedsRoot: slices.ContainsFunc(v.Hosts, hidesSettings)}
+	case plan.Install:
+		if a.File == view.Conf {
+			return copiedSettings(v, a)
+		}
+	case plan.On:
+		if plan.TraitsOfAction(a).StartsEtcd && plan.IsEtcdUnit(v, a) && !own[a.Host].installsMember {
+			return memberActivation(v, a.Host, own[a.Host])
+		}
+	}
+	return plan.Activation{}
+}
+
+// ownEdits are the changes that a plan makes on one host.
+type ownEdits struct {
+	paths            []string
+	settings         []string
+	replacesSettings bool // it writes a whole file that has some
+	installsProgram  bool
+	installsMember   bool // it writes a new configuration
+}
+
+func ownEditsOf(pl plan.Plan, v view.View) map[string]ownEdits {
+	all := map[string]ownEdits{}
+	for _, s := range pl.Steps() {
+		t := plan.TraitsOfAction(s.Act)
+		own := all[t.Host]
+		changed := plan.ChangedPaths(s.Act, v)
+		own.paths = append(own.paths, changed...)
+		own.installsProgram = own.installsProgram || t.InstallsPrograms || s.ID == plan.StepInstallRelease
+		switch a := s.Act.(type) {
+		case plan.EditSettings:
+			own.settings = append(own.settings, plan.EditedSettingNames(a, v)...)
+		case plan.Install:
+			own.installsMember = own.installsMember || a.File == view.Conf
+		case plan.On:
+			own.replacesSettings = own.replacesSettings || slices.Contains(changed, view.LayoutOn(v, t.Host).Conf)
+		}
+		all[t.Host] = own
+	}
+	return all
+}
+
+// memberActivation has the settings of a member's next start, its unit, its CA files and its version.
+func memberActivation(v view.View, name string, own ownEdits) (a plan.Activation) {
+	in, facts := view.InstallationOn(v, name), view.HostOrZero(v, name).Facts
+	a.NeedsRoot = settingsNeedRoot(v, name)
+	if !own.replacesSettings {
+		a.Values = describeSettings(in.Next.Values, own.settings)
+	}
+	if !own.installsProgram {
+		a.Values = append(a.Values, facts.Etcd.Version)
+	}
+	files := filesOfMember(v, name)
+	for _, file := range slices.Sorted(maps.Keys(files)) {
+		isReadAtStart := !files[file] && file != in.Conf // the settings stand for the configuration
+		if !isReadAtStart || slices.Contains(own.paths, file) {
+			continue
+		}
+		a.NeedsRoot = a.NeedsRoot || view.CheckReadableOn(v, name, file) != nil
+		if f := facts.Files[file]; f.Exists {
+			a.Values = append(a.Values, file, digestOf(f))
+		}
+	}
+	return a
+}
+
+func settingsNeedRoot(v view.View, name string) bool {
+	in := view.InstallationOn(v, name)
+	return plan.IsHiddenError(in.Problem) || view.CheckReadableOn(v, name, in.Conf) != nil
+}
+
+// copiedSettings has what a new member takes from the others, or from the former members.
+func copiedSettings(v view.View, a plan.Install) plan.Activation {
+	var carried plan.CarriedSettings
+	if a.State == config.StateNew {
+		carried = plan.FoundingSettings(v, a.Host, a.Token)
+	} else {
+		carried = plan.JoiningSettings(v, a.Host)
+	}
+	return plan.Activation{
+		Values:    describeSettings(carried.Values, nil),
+		NeedsRoot: slices.ContainsFunc(carried.Unknown, plan.IsHiddenError),
+	}
+}
+
+// describeSettings leaves out the settings that a member with data ignores, such as the list of members.
+func describeSettings(values settings.Values, edited []string) (all []string) {
+	for _, key := range values.Names() {
+		if settings.Lookup(key).Class != settings.FirstStart && !slices.Contains(edited, key) {
+			all = append(all, fmt.Sprintf("%s=%s", key, values[key]))
+		}
+	}
+	return all
+}
+
+func clientActivation(v view.View, name string, kind clients.Kind) (a plan.Activation) {
+	h := view.HostOrZero(v, name)
+	for _, c := range h.FoundClients {
+		if c.Kind == kind {
+			a.Values = append(a.Values, c.ForeignSettings(h.Facts)...)
+			a.NeedsRoot = a.NeedsRoot || view.CheckReadableOn(v, name, c.Files(h.Facts)...) != nil
+		}
+	}
+	return a
+}

@@ -1,0 +1,66 @@
+package engine_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+)
+
+func reviewedHash(g *fake.Rig, p plan.Procedure) string {
+	pl, v, err := g.Operator().Runner.ExplainFully(g.T.Context(), p)
+	require.NoError(g.T, err)
+	require.NotEmpty(g.T, pl.Digest(v))
+	return pl.Digest(v)
+}
+
+func TestAnEditAfterTheReview(t *testing.T) {
+	appendTo := func(host, file, line string) func(*fake.Rig) {
+		return func(g *fake.Rig) { g.PutFile(host, file, g.Content(host, file)+line+"\n") }
+	}
+	restart := func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now()} }
+	add := func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }
+	rollOut := func(g *fake.Rig) plan.Procedure {
+		g.Ask("etcd_election_timeout: 2000")
+		return procedure.ReloadConfig{Settings: true, Restart: true}
+	}
+	member, database := fake.Hosts[1], fake.PgHosts[1]
+	for _, c := range []struct {
+		name      string
+		procedure func(*fake.Rig) plan.Procedure
+		edit      func(*fake.Rig)
+		isRefused bool
+	}{
+		{"a setting before a restart", restart, appendTo(member, config.ConfPath, "max-txn-ops: 7"), true},
+		{"the unit before a restart", restart, appendTo(member, config.UnitPath, "[Service]\nMemoryMax=1M"), true},
+		{"a comment before a restart", restart, appendTo(member, config.ConfPath, "# see CHG-1234"), false},
+		{"Patroni's file before a restart", restart, appendTo(database, config.PatroniPath, "watchdog: {mode: required}"), false},
+		{"another setting before a rollout", rollOut, appendTo(member, config.ConfPath, "max-txn-ops: 7"), true},
+		{"Patroni's file before its reload", add, appendTo(database, config.PatroniPath, "watchdog: {mode: required}"), true},
+		{"a comment there", add, appendTo(database, config.PatroniPath, "# see CHG-1234"), false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3)
+				p := c.procedure(g)
+				op := g.Operator()
+				op.Runner.Expect = reviewedHash(g, p)
+				c.edit(g)
+				before := g.Fingerprint()
+				_, err := op.Do(p)
+				if !c.isRefused {
+					require.NoError(t, err)
+					return
+				}
+				require.ErrorIs(t, err, engine.ErrPlanChanged)
+				require.Equal(t, before, g.Fingerprint())
+			})
+		})
+	}
+}

@@ -1,0 +1,205 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// The rule for certificates. A new certificate matches the key that is on its host at that moment. It has
+// the issuer of the present one, and keeps the names and usages that are in use (guard.SameCertificate). A
+// new key is judged by the certificate that will follow it, so that no pair is left half replaced.
+//
+// The rule goes by the path and the bytes of a write, whichever action makes it.
+
+// withCertSafeguards refuses a plan before its first change if one of its writes would be refused.
+func withCertSafeguards(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
+	for _, s := range pl.Steps() {
+		for _, need := range step.CertSafeguards(s.Act, traitsOf(p).CertPurpose) {
+			if s.Until(v) != nil && need.Holds(v) != nil {
+				pl.Needs = append(slices.Clip(pl.Needs), need)
+			}
+		}
+	}
+	return pl
+}
+
+// A certRule applies the rule to one action, or to the actions of one batch.
+type certRule struct {
+	site    *observe.Observer
+	purpose plan.CertPurpose
+	waived  []string
+	planned []plan.Act        // all actions of the plan, or of the rollback
+	unsent  map[string][]byte // by path: the files that it has admitted, and that are not on the host yet
+}
+
+func (r *run) newCertRule() *certRule {
+	rule := &certRule{site: r.observer, waived: r.Waive, unsent: map[string][]byte{}}
+	if r.isRollback() {
+		rule.purpose, rule.planned = plan.RestoresCerts, r.undo
+		return rule
+	}
+	rule.purpose = traitsOf(r.procedure).CertPurpose
+	rule.planned = r.acts
+	return rule
+}
+
+// admit returns a Refusal if an action must not be sent to a host. Otherwise it returns the View with
+// the certificates that it has read there.
+func (c *certRule) admit(ctx context.Context, v view.View, name string, a host.Act) (view.View, error) {
+	path := pathWrittenBy(a)
+	for _, r := range pairsWithFile(v, name, path) {
+		content, err := contentWrittenBy(a)
+		if err != nil {
+			return v, err
+		}
+		for _, file := range []string{r.Pair.Cert, r.Pair.Key} {
+			if isSameFile(v, name, file, path) {
+				c.unsent[file] = content
+			}
+		}
+		if v, err = c.checkPair(ctx, v, r); err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// checkPair checks a pair of which c.unsent has at least one file.
+func (c *certRule) checkPair(ctx context.Context, v view.View, r guard.CertReplacement) (view.View, error) {
+	p := r.Pair
+	cert, replacesCert := c.nextCert(v, p)
+	key, replacesKey := c.unsent[p.Key]
+	isInUse := r.IsClient || view.HasOwnTLSFiles(v, p.Host)
+	if !replacesCert && !isInUse {
+		return v, nil // a key without a certificate, for a member that does not exist yet
+	}
+	var onHost host.Facts
+	if isInUse || !replacesKey {
+		var err error
+		onHost, err = c.site.QueryHost(ctx, v, p.Host, host.Question{Files: slices.Compact([]string{p.Cert, p.Key})})
+		if err != nil {
+			return v, fmt.Errorf("read %s and its key on %s: %w", p.Cert, p.Host, err)
+		}
+		v = view.WithFile(v, p.Host, p.Cert, onHost.Files[p.Cert])
+	}
+	if !replacesCert {
+		cert = p.CertOnHost(v)
+	}
+	if !replacesKey {
+		key = onHost.Files[p.Key].Content
+	}
+	public := publicKeyIn(key)
+	old := certs.Leaf(p.CertOnHost(v))
+	keyStaysUnknown := public == nil && publicKeyIn(onHost.Files[p.Key].Content) == nil
+	if r.IsClient && old != nil && keyStaysUnknown {
+		public = old.PublicKey // a client may have an encrypted key
+	}
+	r.New = certs.Leaf(cert)
+	if !certs.HasKey(r.New, public) {
+		return v, refuseMismatch(v, p)
+	}
+	r.Purpose, r.IsSupplied = c.purpose, step.WasSupplied(v, p, r.New)
+	same := guard.SameCertificate(func(view.View) guard.CertReplacement { return r })
+	if why := plan.UnwaivedError(same, same.Holds(v), c.waived); why != nil {
+		return v, plan.AsRefusal(v, same, why)
+	}
+	return v, nil
+}
+
+// nextCert returns the certificate that is being written for a pair, or that is planned to follow its key.
+func (c *certRule) nextCert(v view.View, p view.KeyPair) (cert []byte, isReplaced bool) {
+	if cert, isReplaced = c.unsent[p.Cert]; isReplaced {
+		return cert, true
+	}
+	for _, a := range c.planned {
+		_, isPlain := a.(plan.On)
+		if plan.HostOfAct(a) != p.Host || !isPlain && plan.TLSFileOf(a) == "" {
+			continue
+		}
+		resolved, err := resolveHostAction(c.site, a, v)
+		if err != nil || !isSameFile(v, p.Host, p.Cert, pathWrittenBy(resolved)) {
+			continue
+		}
+		cert, err = contentWrittenBy(resolved)
+		return cert, err == nil
+	}
+	return nil, false
+}
+
+// publicKeyIn returns nil if a file has no private key that can be read.
+func publicKeyIn(file []byte) crypto.PublicKey {
+	key, err := certs.ParseKey(file)
+	if err != nil {
+		return nil
+	}
+	return key.Public()
+}
+
+func refuseMismatch(v view.View, p view.KeyPair) error {
+	return plan.AsRefusal(v, plan.SafeguardSpec{Name: safeguard.OwnKey}.Build(), plan.RefusalSpec{
+		Host:   p.Host,
+		Found:  fmt.Sprintf("%s on %s would not match the key in %s", p.Cert, p.Host, p.Key),
+		Needed: "a certificate for the key that is on the host",
+		Hint:   advice.Say("find out whether something else has replaced these files, then run the same command again"),
+		Show:   advice.StatusAsRoot(),
+	}.Build())
+}
+
+// pairsWithFile returns the pairs of the member and of the known clients on a host that a file is part of.
+func pairsWithFile(v view.View, name, path string) (all []guard.CertReplacement) {
+	if path == "" {
+		return nil
+	}
+	for _, p := range view.PlannedPairs(v, name) {
+		all = append(all, guard.CertReplacement{Pair: p})
+	}
+	h := view.HostOrZero(v, name)
+	for _, file := range plan.ClientTLSConfigs(h) {
+		client, _ := plan.ClientTLSOf(h, file)
+		isListed := slices.ContainsFunc(all, func(r guard.CertReplacement) bool { return r.Pair.Cert == client.Cert })
+		if client.Cert != "" && !isListed {
+			pair := view.KeyPair{Host: name, Cert: client.Cert, Key: cmp.Or(client.Key, client.Cert)}
+			all = append(all, guard.CertReplacement{Pair: pair, IsClient: true})
+		}
+	}
+	return slices.DeleteFunc(all, func(r guard.CertReplacement) bool {
+		return !isSameFile(v, name, r.Pair.Cert, path) && !isSameFile(v, name, r.Pair.Key, path)
+	})
+}
+
+// isSameFile reports whether a path is a file on a host, or what that file is known to link to.
+func isSameFile(v view.View, name, file, path string) bool {
+	return path != "" && (path == file || path == view.HostOrZero(v, name).Facts.Files[file].Real)
+}
+
+func pathWrittenBy(a host.Act) string {
+	switch a := a.(type) {
+	case host.WriteFile:
+		return a.Path
+	case host.PutFile:
+		return a.Path
+	}
+	return ""
+}
+
+func contentWrittenBy(a host.Act) ([]byte, error) {
+	if put, isSent := a.(host.PutFile); isSent {
+		return os.ReadFile(put.From)
+	}
+	w, _ := a.(host.WriteFile)
+	return w.Content, nil
+}

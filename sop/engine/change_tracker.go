@@ -1,0 +1,450 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/statedir"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A member that served before a change must serve after it, and accept the same clients. This
+// file records what each action replaces. change_checks.go checks the result before the run
+// goes on to another member, and rollback.go puts back what was replaced.
+
+// A changeState is how far this run has got with the change on one member.
+type changeState int
+
+const (
+	changeNone      changeState = iota
+	changeRecorded              // it has not taken effect
+	changeUnchecked             // it takes effect, or has
+	changePassed                // it is still rolled back if the member fails during the soak time
+)
+
+// A changeTracker is what a run knows about its changes besides their records, by host.
+type changeTracker struct {
+	mu      sync.Mutex
+	states  map[string]changeState
+	clients map[string][]string // see statedir.Change.Clients; absent until they were probed
+	tried   map[string]string   // the version of etcd that was tried on a copy of the data
+}
+
+func newChangeTracker() *changeTracker {
+	return &changeTracker{states: map[string]changeState{}, clients: map[string][]string{}, tried: map[string]string{}}
+}
+
+func (t *changeTracker) state(name string) changeState {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.states[name]
+}
+
+func (t *changeTracker) setState(name string, s changeState) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.states[name] = s
+	if s == changeNone {
+		delete(t.clients, name)
+	}
+}
+
+func (t *changeTracker) acceptedClients(name string) (keys []string, probed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	keys, probed = t.clients[name]
+	return keys, probed
+}
+
+func (t *changeTracker) setAcceptedClients(name string, keys []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clients[name] = keys
+}
+
+func (t *changeTracker) dataTriedWith(name string) (version string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.tried[name]
+}
+
+func (t *changeTracker) setDataTriedWith(name, version string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tried[name] = version
+}
+
+// inEffect returns the hosts on which a change has taken effect, sorted.
+func (t *changeTracker) inEffect() []string { return t.hostsIn(changeUnchecked, changePassed) }
+
+// pending returns the hosts on which a change waits for the next start, sorted.
+func (t *changeTracker) pending() []string { return t.hostsIn(changeRecorded) }
+
+func (t *changeTracker) hostsIn(states ...changeState) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.states)), func(name string) bool {
+		return !slices.Contains(states, t.states[name])
+	})
+}
+
+// An effect is what one action does to a serving member, or to the whole cluster.
+type effect struct {
+	host    string
+	file    string // the file that it writes or removes
+	written string // see statedir.ReplacedFile.Written
+	live    bool   // it takes effect without a restart
+
+	replacesBinary, replacesPeerURL, stops, starts, runsCommand bool
+}
+
+// affectsClients reports whether the member may answer differently as soon as the action is applied.
+func (e effect) affectsClients() bool { return e.live || e.replacesPeerURL || e.stops || e.starts }
+
+// effectOf returns the effect of an action, or false if there is nothing to check or roll back.
+func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
+	t := plan.TraitsOfAction(a)
+	e := effect{host: t.Host}
+	switch {
+	case r.plan.NoCluster:
+		return e, false
+	case t.Kind == plan.ActEnableAuth:
+		return effect{host: statedir.WholeCluster, live: true}, true
+	case t.Host == "":
+		return e, false
+	}
+	isUnderChange := r.changes.state(t.Host) != changeNone
+	if !isUnderChange && !isServingVoter(v, t.Host) {
+		return e, false
+	}
+	on, _ := a.(plan.On)
+	switch {
+	case t.Kind == plan.ActCommand: // it belongs to a change only if the run has begun one there
+		e.runsCommand = true
+		e.starts = t.StartsEtcd
+		return e, isUnderChange
+	case plan.IsEtcdUnit(v, on):
+		e.starts = t.StartsEtcd
+		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
+		e.stops = t.Kind == plan.ActRestartEtcd || stopsUntilLater
+		if t.Kind == plan.ActRestartEtcd && r.startsAsBefore(v, e.host) {
+			return e, false
+		}
+		return e, e.stops || (e.starts && isUnderChange)
+	case t.Kind == plan.ActUpdatePeerURL:
+		e.replacesPeerURL = true
+		return e, true
+	case t.Kind == plan.ActInstallProgram:
+		e.replacesBinary = replacesBinary(v, a)
+		return e, e.replacesBinary
+	}
+	e.file, e.written = r.writtenFile(v, a)
+	live, read := filesOfMember(v, e.host)[e.file]
+	l := view.LayoutOn(v, e.host)
+	e.live = live
+	isDropIn := path.Dir(e.file) == l.JoinDropInDir() && e.file != l.JoinDropInPath()
+	return e, read || isDropIn
+}
+
+// startsAsBefore reports whether neither this run, an earlier run nor anyone else has changed what
+// etcd on a host starts with.
+func (r *run) startsAsBefore(v view.View, name string) bool {
+	all, err := r.observer.StateDir().Changes()
+	_, recorded := all[name]
+	hasNoRecord := err == nil && !recorded
+	return hasNoRecord && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
+}
+
+func isServingVoter(v view.View, name string) bool {
+	if _, listed := view.MemberOnHost(v, name); !listed {
+		return false
+	}
+	s := view.MemberStateOn(v, name)
+	isVoter := s.Alive && !s.Member.Learner
+	return isVoter && s.Report.Leader != 0 && s.Unit.PID != 0
+}
+
+// replacesBinary reports whether an action that installs a program may replace etcd's.
+func replacesBinary(v view.View, a plan.Act) bool {
+	binary := view.LayoutOn(v, plan.HostOfAct(a)).Binary
+	if c, ok := a.(plan.CopyProgram); ok {
+		return c.ToPath == binary
+	}
+	on, _ := a.(plan.On)
+	switch a := on.Act.(type) {
+	case host.PutProgram:
+		return a.Path == binary
+	case host.CopyProgram:
+		return a.Path == binary
+	case host.InstallPackage:
+		return a.Package == v.Wanted.Package
+	}
+	return false
+}
+
+// writtenFile returns the file that an action writes or removes, and a digest of its new
+// content. An update of an endpoint list is left out: a member reads its list only when it joins.
+func (r *run) writtenFile(v view.View, a plan.Act) (file, digest string) {
+	switch a.(type) {
+	case plan.Install, plan.InstallRenewedCert, plan.EditSettings, plan.EditTrust, plan.On:
+	default:
+		return "", ""
+	}
+	resolved, _ := resolveHostAction(r.observer, a, v) // its execution reports the error
+	switch w := resolved.(type) {
+	case host.WriteFile:
+		return w.Path, digestOf(host.File{Exists: true, Content: w.Content})
+	case host.RemoveFile:
+		return w.Path, ""
+	}
+	return "", ""
+}
+
+// digestOf identifies the content of a file. It is empty if there is no such file.
+func digestOf(f host.File) string {
+	if !f.Exists {
+		return ""
+	}
+	return plan.Digest(string(f.Content))
+}
+
+// filesOfMember returns the files that etcd on a host is started with. A file's value is true if
+// etcd reads it at each handshake.
+func filesOfMember(v view.View, name string) map[string]bool {
+	in := view.InstallationOn(v, name)
+	unit := view.HostOrZero(v, name).Facts.Units[in.Unit]
+	files := map[string]bool{}
+	for _, file := range slices.Concat([]string{in.Conf, in.UnitPath(), unit.Path}, unit.EnvFiles, unit.DropIns) {
+		files[file] = false
+	}
+	for key, value := range in.Next.Values {
+		for _, file := range settings.Lookup(key).Files(value) {
+			isLive := slices.ContainsFunc([]string{"cert-file", "key-file", "crl-file"}, func(suffix string) bool {
+				return strings.HasSuffix(key, suffix)
+			})
+			files[file] = files[file] || isLive
+		}
+	}
+	delete(files, "")
+	delete(files, in.JoinDropInPath())
+	return files
+}
+
+// changedSinceStart returns the files, and the binary, that the etcd process on a host has not
+// started with.
+func changedSinceStart(v view.View, name string) (changed []string) {
+	facts, l := view.HostOrZero(v, name).Facts, view.LayoutOn(v, name)
+	for file, live := range filesOfMember(v, name) {
+		if !live && view.ChangedSinceStart(v, name, file) {
+			changed = append(changed, file)
+		}
+	}
+	if installed := facts.Etcd.Version; installed != "" && installed != view.ReportOn(v, name).Version {
+		changed = append(changed, l.Binary)
+	}
+	slices.Sort(changed)
+	return changed
+}
+
+// processOn identifies the etcd process on a host, or its absence.
+func processOn(v view.View, name string) string {
+	facts := view.HostOrZero(v, name).Facts
+	return fmt.Sprintf("%s %d", facts.BootID, facts.Units[view.UnitName(v, name)].PID)
+}
+
+// pendingPart returns the part of a change that waits for the member's next start, and a lockout
+// that it has left. It returns nil if there is neither.
+func pendingPart(c statedir.Change, v view.View, name string) *statedir.Change {
+	if name == statedir.WholeCluster || memberIsGone(c, v) {
+		return nil
+	}
+	if c.Process != processOn(v, name) {
+		c.Files, c.Version, c.Process = nil, "", processOn(v, name)
+	}
+	c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f statedir.ReplacedFile) bool { return f.Live })
+	c.Restarts, c.Clients, c.Failure = false, nil, nil
+	c.Commands = false
+	c.PeerURL = "" // the member list has the new one already
+	if !replacesAnything(c) && len(c.LockedOut) == 0 {
+		return nil
+	}
+	return &c
+}
+
+// memberIsGone reports whether the member of a change has been removed from the cluster.
+func memberIsGone(c statedir.Change, v view.View) bool {
+	_, listed := v.ByID(c.Member)
+	return v.Linear && !listed
+}
+
+func replacesAnything(c statedir.Change) bool {
+	return len(c.Files) > 0 || c.Version != "" || c.PeerURL != ""
+}
+
+// changeOn returns the recorded change on a host; the zero Change if there is none.
+func (r *run) changeOn(name string) (statedir.Change, error) {
+	all, err := r.observer.StateDir().Changes()
+	return all[name], err
+}
+
+// recordChange records what an action is about to replace. It adds to the change of an earlier
+// run if the member has not been restarted since.
+func (r *run) recordChange(ctx context.Context, a plan.Act) error {
+	if refresh, ok := a.(plan.Refresh); ok {
+		return r.recordRefresh(r.view, refresh)
+	}
+	e, ok := r.effectOf(r.view, a)
+	if !ok {
+		return nil
+	}
+	c, err := r.changeOn(e.host)
+	if err != nil {
+		return err
+	}
+	member := view.MemberStateOn(r.view, e.host).Member
+	state := r.changes.state(e.host)
+	if state == changeNone {
+		earlier := pendingPart(c, r.view, e.host)
+		c = statedir.Change{Member: member.ID, Process: processOn(r.view, e.host)}
+		if earlier != nil {
+			c = *earlier
+		}
+	}
+	switch {
+	case e.file != "":
+		err = r.recordFile(ctx, &c, r.view, e)
+	case e.replacesBinary && c.Version == "":
+		c.Version, err = r.keepBinary(ctx, r.view, e.host)
+	case e.replacesPeerURL && c.PeerURL == "" && len(member.PeerURLs) == 1:
+		c.PeerURL = member.PeerURLs[0]
+	}
+	if err != nil {
+		return fmt.Errorf("prepare the rollback of %q: %w", a, err)
+	}
+	c.Procedure, c.Time = r.procedure.String(), r.observer.Now()
+	c.Restarts = c.Restarts || e.stops || e.starts
+	c.Commands = c.Commands || e.runsCommand
+	c.Cluster = r.view.ClusterID()
+	c.Clients, _ = r.changes.acceptedClients(e.host)
+	switch {
+	case e.live || e.starts:
+		state = changeUnchecked
+	case e.stops || state == changeNone:
+		state = changeRecorded
+	}
+	r.changes.setState(e.host, state)
+	return r.observer.StateDir().RecordChange(e.host, &c)
+}
+
+// recordRefresh applies an update of the member list to the file that a rollback would put back, too.
+// Otherwise the update would count as an edit by someone else, which a rollback does not overwrite.
+func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
+	if a.File != view.Conf {
+		return nil
+	}
+	c, err := r.changeOn(a.Host)
+	if err != nil {
+		return err
+	}
+	now := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)]
+	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool {
+		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, digestOf(now))
+	})
+	if i < 0 {
+		return nil
+	}
+	if now.Content, err = plan.RefreshedContent(v, now.Content, a); err != nil {
+		return nil // its execution reports the error
+	}
+	f := &c.Files[i]
+	f.Written = append(f.Written, digestOf(now))
+	if old, err := plan.RefreshedContent(v, f.Old.Content, a); err == nil { // the old list does no harm either
+		f.Old.Content = old
+	}
+	return r.observer.StateDir().RecordChange(a.Host, &c)
+}
+
+// recordFile adds a file to a change. If the change has it already, the first content is kept,
+// unless someone else has edited the file since.
+func (r *run) recordFile(ctx context.Context, c *statedir.Change, v view.View, e effect) error {
+	now, err := r.readFile(ctx, v, e.host, e.file)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Path == e.file })
+	if i >= 0 && slices.Contains(c.Files[i].Written, digestOf(now)) {
+		c.Files[i].Written = append(c.Files[i].Written, e.written)
+		return nil
+	}
+	if i >= 0 {
+		c.Files = slices.Delete(c.Files, i, i+1)
+	}
+	_, isRead := filesOfMember(v, e.host)[e.file]
+	isNeeded := isRead && e.file != view.LayoutOn(v, e.host).UnitPath() // a package's unit may stand in
+	if isNeeded && !now.Exists {
+		return nil // the member could not start without it either
+	}
+	c.Files = append(c.Files, statedir.ReplacedFile{Path: e.file, Old: now, Written: []string{e.written}, Live: e.live})
+	return nil
+}
+
+func (r *run) readFile(ctx context.Context, v view.View, name, file string) (host.File, error) {
+	facts, err := r.observer.QueryHost(ctx, v, name, host.Question{Files: []string{file}})
+	if problem := facts.Files[file].Problem; err == nil && problem != "" {
+		err = fmt.Errorf("%s on %s cannot be read: %s", file, name, problem)
+	}
+	return facts.Files[file], err
+}
+
+// keepBinary makes sure that a host has a copy of the binary that its member runs, and returns
+// its version. The version is empty if that binary is gone already.
+func (r *run) keepBinary(ctx context.Context, v view.View, name string) (string, error) {
+	binary, version := view.LayoutOn(v, name).Binary, view.ReportOn(v, name).Version
+	installed := view.HostOrZero(v, name).Facts.Etcd.Version
+	if version == "" { // this run has stopped it
+		version = installed
+	}
+	kept := view.VersionedPath(binary, version)
+	facts, err := r.observer.QueryHost(ctx, v, name, host.Question{Programs: []string{kept}})
+	switch {
+	case err != nil || facts.Programs[kept].Version == version:
+		return version, err
+	case installed != version:
+		return "", nil
+	}
+	return version, ApplyOnHost(ctx, r.observer, name, host.CopyProgram{From: binary, Path: kept}, v)
+}
+
+// forgetOutdatedChanges deletes the records of earlier runs that no rollback can use any more.
+func (r *run) forgetOutdatedChanges(v view.View) error {
+	all, err := r.observer.StateDir().Changes()
+	if err != nil {
+		return err
+	}
+	for name, c := range all {
+		if r.changes.state(name) != changeNone || !mayForget(v, name, c) {
+			continue
+		}
+		if err := r.observer.StateDir().RecordChange(name, pendingPart(c, v, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayForget reports whether an earlier run's change can be reduced to its pendingPart.
+func mayForget(v view.View, name string, c statedir.Change) bool {
+	awaitsRollback := c.Failure != nil && v.Taken.Sub(c.Time) <= resumeWindow
+	if awaitsRollback {
+		return false
+	}
+	return view.HostOrZero(v, name).Reachable() || memberIsGone(c, v) // a host outside the view has no Problem
+}

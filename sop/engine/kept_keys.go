@@ -1,0 +1,48 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A release without fences leaves a record on the admin host if its repair ends too early; see view.KeptKey.
+
+// LostRowsOf returns sentences about the rows that a promotion has lost after such a repair.
+func LostRowsOf(r Result) []string { return r.lostRows }
+
+// checkAbandonedKeys fails a repair if a replica that lacks rows was promoted after an earlier one had ended.
+func (r *run) checkAbandonedKeys(ctx context.Context) error {
+	var remaining []view.KeptKey
+	var failures []error
+	all := r.observer.StateDir().ReadKeptKeys()
+	target := plan.TargetOf(r.procedure)
+	isForThisRun := func(kept view.KeptKey) bool { return kept.By == target || recovery.StartsMembers(target) }
+	if !slices.ContainsFunc(all, isForThisRun) {
+		return nil
+	}
+	var prefixes []string
+	for _, kept := range all {
+		prefixes = append(prefixes, kept.Prefix)
+	}
+	v := observe.AddLiveScopes(ctx, r.observer, r.view, prefixes)
+	for _, kept := range all {
+		fate := recovery.FateOf(v, kept)
+		if fate.IsOpen {
+			remaining = append(remaining, kept)
+		}
+		if fate.Loss != "" && !slices.Contains(r.result.lostRows, fate.Advice) {
+			failures = append(failures, PostgresError{errors.New(fate.Loss)})
+			r.result.lostRows = append(r.result.lostRows, fate.Advice)
+		}
+	}
+	if err := r.observer.StateDir().WriteKeptKeys(remaining); err != nil { // the repair matters more than its record
+		failures = append(failures, r.warn(err.Error()))
+	}
+	return errors.Join(failures...)
+}

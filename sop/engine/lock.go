@@ -1,0 +1,279 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/system/platform"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// Self returns the Holder for this process.
+func Self() observe.Holder {
+	h := observe.Holder{PID: os.Getpid(), BootID: platform.BootID()}
+	if u, err := user.Current(); err == nil {
+		h.User = u.Username
+	} else {
+		h.User = strconv.Itoa(os.Getuid())
+	}
+	h.Host, _ = os.Hostname() // without a hostname, the boot ID identifies the host
+	return h
+}
+
+// claimToken identifies the origin of a claim: the host, its boot and the lock file. The lock file
+// ensures that only one run at a time uses a token.
+func claimToken(h observe.Holder) string {
+	return fmt.Sprintf("%s %s %s %s", h.Host, h.BootID, h.File, h.Inode)
+}
+
+// Locked is the error for a lock that another run holds.
+type Locked struct{ By observe.Holder }
+
+// Error implements error.
+func (l *Locked) Error() string { return "the lock is held by " + l.By.String() }
+
+// A lockScope specifies where a lock is taken: in the cluster, on its hosts, or both. Both are
+// used, for example, when the cluster is about to be stopped.
+type lockScope struct {
+	inCluster, onHosts bool
+	clusterPending     bool     // also lock in the cluster, once it grants leases
+	subjects           []string // hosts to lock although they are not in the inventory
+}
+
+// lockScopeOf says where a plan is locked. Whatever keeps the lock out of the cluster, it is on the hosts then.
+func lockScopeOf(pl plan.Plan, v view.View) lockScope {
+	where := lockScope{subjects: pl.Subjects}
+	switch {
+	case !v.Votes().HasQuorum():
+		where.onHosts = true
+	case !grantsLeases(v):
+		where.onHosts = true
+		where.clusterPending = !pl.NoCluster
+	default:
+		where.inCluster = true
+		where.onHosts = pl.NoCluster
+	}
+	return where
+}
+
+// grantsLeases reports whether the lock can be taken in the cluster now. During an alarm etcd rejects
+// lease grants and puts. Operations that are allowed then, such as canceling an add, must not wait for it.
+func grantsLeases(v view.View) bool { return v.Linear && len(v.Alarms()) == 0 }
+
+// acquireLock takes the lock file on the admin host. Then it takes the lock in the cluster, on the
+// hosts, or both, as where specifies. It calls waiting with a description of what it waits
+// for.
+func acquireLock(ctx context.Context, s *observe.Observer, v view.View, procedure string, where lockScope, waiting func(string)) error {
+	l := &observe.RunLock{Done: make(chan struct{})}
+	close(l.Done)
+	self := s.Self
+	self.Procedure, self.Started = procedure, s.Now()
+	if where.onHosts {
+		for _, hv := range v.Hosts {
+			if _, wanted := v.Wanted.Host(hv.Name); (wanted || slices.Contains(where.subjects, hv.Name)) && hv.Reachable() {
+				self.Claims = append(self.Claims, hv.Name)
+			}
+		}
+	}
+	if err := acquireLockFile(ctx, s, l, &self); err != nil {
+		return err
+	}
+	l.Self, l.ClusterLockPending = self, where.clusterPending
+	unlockStaleHosts(ctx, s, v, l.FormerHolder, self.Claims)
+	if where.inCluster {
+		if err := acquireLockKey(ctx, s, l, self, waiting); err != nil {
+			releaseLockParts(ctx, s, l)
+			return err
+		}
+	}
+	if where.onHosts {
+		if err := lockHosts(ctx, s, l, v, self.Claims); err != nil {
+			releaseLockParts(ctx, s, l)
+			return err
+		}
+	}
+	s.Run().Lock.Store(l)
+	return nil
+}
+
+// acquirePendingLock takes the lock in the cluster once the alarm or the election that prevented this is over. A later
+// run checks for the lock only in the cluster.
+func acquirePendingLock(ctx context.Context, s *observe.Observer, v view.View, waiting func(string)) error {
+	l := s.Run().Lock.Load()
+	if l == nil || !l.ClusterLockPending || !grantsLeases(v) {
+		return nil
+	}
+	l.ClusterLockPending = false
+	return acquireLockKey(ctx, s, l, l.Self, waiting)
+}
+
+// releaseLock releases the lock. A part of the lock that it cannot reach expires later.
+func releaseLock(ctx context.Context, s *observe.Observer) {
+	if l := s.Run().Lock.Swap(nil); l != nil {
+		releaseLockParts(ctx, s, l)
+	}
+}
+
+// ReleaseTimeout is the timeout for releasing the lock after the run was cancelled. By then the run
+// may already have waited for a change in flight.
+const ReleaseTimeout = time.Second
+
+func releaseLockParts(ctx context.Context, s *observe.Observer, l *observe.RunLock) {
+	if l.Stop != nil {
+		l.Stop()
+	}
+	<-l.Done
+	l.Checks.Wait()
+	patience := s.Deadlines[plan.Looking]
+	if ctx.Err() != nil {
+		patience = ReleaseTimeout
+	}
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer stop()
+	var wg sync.WaitGroup
+	kept := make([]bool, len(l.LockedHosts))
+	for i, name := range l.LockedHosts {
+		if h := s.OpenHost(name); h != nil {
+			wg.Go(func() { kept[i] = h.Do(ctx, host.Release{Token: claimToken(l.Self)}) != nil })
+		}
+	}
+	if l.Lease != 0 {
+		for _, endpoint := range s.LiveEndpoints() {
+			c, err := s.MemberConn(ctx, endpoint)
+			if err != nil {
+				continue
+			}
+			if _, err := c.Lease().Revoke(ctx, l.Lease); err == nil {
+				break
+			}
+		}
+	}
+	wg.Wait()
+	if l.File != nil {
+		if !slices.Contains(kept, true) {
+			_ = l.File.Truncate(0) // otherwise the next run releases the remaining host locks
+		}
+		l.File.Close()
+	}
+}
+
+// releaseStaleLock releases the lock of a run on this admin host that was killed after its last change,
+// when no other work remains.
+func releaseStaleLock(ctx context.Context, s *observe.Observer, v view.View) {
+	f, err := os.OpenFile(s.StateDir().LockPath(), os.O_RDWR, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		return // the holder is still running
+	}
+	var former observe.Holder
+	if json.NewDecoder(f).Decode(&former) == nil {
+		unlockStaleHosts(ctx, s, v, former, nil)
+		_ = f.Truncate(0)
+	}
+}
+
+// takeLock takes the run lock and makes a probe write through every voter. These are the first
+// writes of a run.
+func (r *run) takeLock(ctx context.Context, v view.View) error {
+	waiting := func(why string) {
+		_ = r.record(journal.Record{State: journal.Waiting, Detail: why})
+	}
+	hasQuorum, hasAlarm := v.Votes().HasQuorum(), len(v.Alarms()) > 0
+	if v.Linear && hasQuorum && hasAlarm { // the lock in the cluster can still be read
+		if err := checkUnlocked(ctx, r.observer); err != nil {
+			return lockRefusal(err)
+		}
+	}
+	if err := r.acquireLock(ctx, v, waiting); err != nil {
+		return lockRefusal(err)
+	}
+	if r.plan.NoCluster || !hasQuorum || hasAlarm {
+		return nil
+	}
+	if err := r.probeVoters(ctx, v, r.plan.Parting, waiting); err != nil {
+		releaseLock(ctx, r.observer)
+		return err
+	}
+	if v.Admin.ClusterID != v.ClusterID() { // first contact, or the user has accepted this cluster ID
+		return r.observer.StateDir().RecordClusterID(v.ClusterID())
+	}
+	return nil
+}
+
+// lockRefusal converts a failure to take the lock into a refusal with the cause and a remedy.
+func lockRefusal(err error) error {
+	var held *Locked
+	switch {
+	case errors.As(err, &held):
+		return plan.RefusalSpec{
+			Safeguard: safeguard.Lock,
+			Found:     err.Error(),
+			Needed:    "one etcdrill run at a time",
+			Show:      advice.Shell("etcdctl get " + view.LockKey),
+			Hint:      advice.Say("wait until the other run has finished, then run the same command again"),
+		}.Build()
+	case errors.Is(err, errLockWithoutLease):
+		return plan.RefusalSpec{
+			Safeguard: safeguard.Lock,
+			Found:     errLockWithoutLease.Error(),
+			Needed:    "no other key with the lock's name",
+			Show:      advice.Shell("etcdctl get " + view.LockKey),
+			Hint: advice.Say("a copy of another cluster's keys can contain it; delete it with %s, "+
+				"then run the same command again", advice.Etcdctl("del", view.LockKey)),
+		}.Build()
+	case errors.Is(err, host.ErrClaimed):
+		return plan.RefusalSpec{
+			Safeguard: safeguard.Lock,
+			Found:     err.Error(),
+			Needed:    "one etcdrill run at a time",
+			Show:      advice.RunOnHost(view.AnyHost, "cat "+host.LockPath),
+			Hint: advice.Say("wait until the other run has finished; if you are sure that it has ended, run %s",
+				advice.RunOnHost(view.AnyHost, "rm "+host.LockPath)),
+		}.Build()
+	case plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
+		return plan.RefusalSpec{
+			Safeguard: safeguard.Auth,
+			Found:     observe.Explain(err),
+			Needed:    "the credentials of etcd's root user, because authentication is enabled",
+			Show:      advice.Shell("etcdctl user list"),
+			Hint:      advice.Say("set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"),
+		}.Build()
+	}
+	return err
+}
+
+// checkLockHeld checks the lock immediately before a change. It skips the check if there is no
+// quorum: if this run has made the cluster unavailable, another etcdrill process cannot change
+// it either.
+func (r *run) checkLockHeld(ctx context.Context, v view.View) error {
+	if !v.Votes().HasQuorum() {
+		return nil
+	}
+	// The check that came with v is enough, unless something has happened or been waited for since.
+	check := v.LockCheck
+	wasHeld := check != nil && v.Taken.After(r.actedAt) && check() == nil // check waits for etcd's answer
+	if wasHeld && r.observer.Now().Sub(v.Taken) < observe.ProgressGap {
+		return nil
+	}
+	return r.observer.CheckLock(ctx)
+}

@@ -1,0 +1,59 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// patronisCanReconnect returns a failing safeguard if the plan ends connections to a member, and a Patroni
+// works only through those that it has open, because its user can no longer read its TLS files.
+func (r *run) patronisCanReconnect(ctx context.Context, v view.View) []plan.Safeguard {
+	leader, hasLeader := v.Leader()
+	if !hasLeader || !endsConnections(r.plan, v) {
+		return nil
+	}
+	atRisk := map[[2]string]bool{} // by host and file
+	for _, h := range v.Hosts {
+		for _, i := range view.PatroniInstances(h) {
+			m, err := view.InstanceStatus(v, h, i)
+			if err == nil && health.SeesLeaderKey(h, m) && i.Access(h.Facts).Request.Opener.User != "" {
+				atRisk[[2]string{h.Name, i.Path}] = true
+			}
+		}
+	}
+	if len(atRisk) == 0 {
+		return nil
+	}
+	var refusals plan.RefusalList
+	for _, p := range r.probeClients(ctx, v, v.HostOf(leader)) {
+		if p.KeyDenied && atRisk[[2]string{p.Host, p.File}] {
+			refusals = append(refusals, plan.RefusalSpec{
+				Host:   p.Host,
+				Found:  p.Client() + " could not connect again after this change: " + p.Reason,
+				Needed: "a Patroni that can open a new connection to etcd",
+				Hint:   advice.Say("let Patroni's user read that file, then run the same command again"),
+			}.Build())
+		}
+	}
+	if len(refusals) == 0 {
+		return nil
+	}
+	s := clientsAccepted()
+	s.Holds = func(view.View) error { return refusals }
+	return []plan.Safeguard{s}
+}
+
+// endsConnections reports whether a plan has yet to restart or remove a member that serves.
+func endsConnections(pl plan.Plan, v view.View) bool {
+	started := effectsOf(pl).started
+	return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool {
+		kind := plan.KindOf(s.Act)
+		restarts := kind == plan.ActRestartEtcd || (kind == plan.ActStopEtcd && slices.Contains(started, s.Host))
+		return (restarts || kind == plan.ActRemoveMember) && isServingVoter(v, s.Host) && s.Until(v) != nil
+	})
+}

@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// Voters that all follow the leader may be unable to elect another. So the Runner probes the links
+// between them before any action that takes a voter away, whichever procedure it belongs to.
+
+// affectedVoter returns the host of the working voter that an action stops, restarts, blocks or
+// removes, or "".
+func affectedVoter(v view.View, a plan.Act) string {
+	t := plan.TraitsOfAction(a)
+	disconnects := slices.Contains([]plan.ActKind{plan.ActRemoveMember, plan.ActDefragment, plan.ActUpdatePeerURL}, t.Kind)
+	if !plan.StopsOrRestartsEtcd(v, a) && !disconnects {
+		return ""
+	}
+	if !v.Linear || !slices.Contains(plan.WorkingVoters(v), t.Host) {
+		return ""
+	}
+	return t.Host
+}
+
+// probeLinks returns v with the links that are broken in two probes.
+func probeLinks(ctx context.Context, s *observe.Observer, v view.View) view.View {
+	return withBrokenLinks(s, v, brokenLinks(ctx, s, v, false))
+}
+
+func withBrokenLinks(s *observe.Observer, v view.View, broken []view.PeerLink) view.View {
+	return s.AmendSurvey(v, func(found *view.CopySurvey) { found.BrokenLinks = broken })
+}
+
+// brokenLinks probes twice if it finds any. dialed means that the hosts have just tried each
+// other's peer ports for v.
+func brokenLinks(ctx context.Context, s *observe.Observer, v view.View, dialed bool) []view.PeerLink {
+	broken := probeLinksOnce(ctx, s, v, dialed)
+	if len(broken) > 0 && wait.Sleep(ctx, observe.ProgressGap) == nil {
+		again := probeLinksOnce(ctx, s, v, false)
+		broken = slices.DeleteFunc(broken, func(l view.PeerLink) bool { return !slices.Contains(again, l) })
+	}
+	return broken
+}
+
+func probeLinksOnce(ctx context.Context, s *observe.Observer, v view.View, dialed bool) []view.PeerLink {
+	voters, probed := plan.WorkingVoters(v), v
+	if len(voters) < 3 { // a link between two is the leader's
+		return nil
+	}
+	probed.Hosts = slices.Clone(v.Hosts)
+	probed.Looks = slices.Clone(v.Looks)
+	probed.Examined = true
+	var wg sync.WaitGroup
+	for i, hv := range v.Hosts {
+		probed.Hosts[i].Facts.Dials = nil
+		if !hv.Reachable() || !slices.Contains(voters, hv.Name) {
+			continue
+		}
+		var q host.Question
+		for _, other := range plan.WorkingVoters(v, hv.Name) {
+			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(other)))
+		}
+		untried := func(address string) bool { _, tried := hv.Facts.Dials[address]; return !tried }
+		if dialed && !slices.ContainsFunc(q.Dial, untried) {
+			probed.Hosts[i].Facts.Dials = hv.Facts.Dials
+			continue
+		}
+		wg.Go(func() {
+			facts, _ := s.QueryHost(ctx, v, hv.Name, q) // a host that does not answer gives no evidence
+			probed.Hosts[i].Facts.Dials = facts.Dials
+		})
+	}
+	for i, l := range v.Looks {
+		probed.Looks[i].ReportedHealth = nil
+		if l.Answers() && slices.Contains(voters, l.Host) {
+			wg.Go(func() {
+				ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+				defer stop()
+				if c, err := s.MemberConn(ctx, l.Endpoint); err == nil {
+					observe.ReadHealth(ctx, c, &probed.Looks[i])
+				}
+			})
+		}
+	}
+	wg.Wait()
+	return view.BrokenLinks(probed)
+}
+
+// quorumStaysConnected requires that some voter reaches a quorum without the one that an action takes, and
+// without those that the plan stops for good. Whether enough voters run is checked elsewhere.
+func (e PlanEffects) quorumStaysConnected(a plan.Act) plan.Safeguard {
+	return plan.SafeguardSpec{Name: safeguard.Votes, Show: show.Shell("nc -z %s %s", show.Host(), show.PeerPort()), Holds: func(v view.View) error {
+		name, voters := affectedVoter(v, a), len(v.Voters())
+		away := []string{name}
+		switch plan.TraitsOfAction(a).Kind {
+		case plan.ActRemoveMember:
+			voters--
+		case plan.ActStopEtcd:
+			away = append(away, slices.DeleteFunc(slices.Clone(e.stopped), func(h string) bool { return slices.Contains(e.started, h) })...)
+		}
+		left, broken := plan.WorkingVoters(v, away...), plan.KnownBrokenLinks(v)
+		if name == "" || len(left) < view.Quorum(voters) || view.FailureTolerance(left, broken, view.Quorum(voters)) >= 0 {
+			return nil
+		}
+		var down []string
+		for _, l := range broken {
+			if slices.Contains(left, l[0]) && slices.Contains(left, l[1]) {
+				down = append(down, l[0]+" and "+l[1])
+			}
+		}
+		return plan.RefusalSpec{
+			Host: name,
+			Found: fmt.Sprintf("without this member no voter would reach a quorum: there is no connection between %s",
+				strings.Join(down, ", nor between ")),
+			Needed: "a quorum of voters that are connected to each other",
+			Hint: advice.Say("open the peer ports between those hosts, in both directions; to check the links: %s",
+				advice.Status()),
+		}.Build()
+	}}.Build()
+}

@@ -1,0 +1,256 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A Sequence is a procedure that consists of other procedures, its parts. A runbook is one. The whole is
+// reviewed, guarded, confirmed and locked once. Each part is then an ordinary run, in the same journal.
+type Sequence interface {
+	plan.Procedure
+	// Open finds out what remains, and changes nothing. It returns the part that decides whether a run can begin.
+	Open(ctx context.Context, s *observe.Observer, v view.View) (plan.Procedure, error)
+	// Outline returns the plan of the whole, given the plan of that part.
+	Outline(decisive plan.Plan, v view.View) plan.Plan
+	// HasStoppedMember reports whether an earlier run has left a member stopped. No safeguard of a later part
+	// may then keep the run from beginning.
+	HasStoppedMember() bool
+	// RunParts runs what remains. The run holds the lock, and has made the observation v since it took it.
+	RunParts(ctx context.Context, v view.View, parts Parts) error
+}
+
+// Parts runs the parts of a Sequence.
+type Parts interface {
+	// Do runs a part, and reports whether it has begun an action.
+	Do(ctx context.Context, p plan.Procedure) (hasActed bool, err error)
+	// CleanUp is Do for a part that must also run after a failure or an interrupt, and after -notAfter.
+	CleanUp(ctx context.Context, p plan.Procedure) error
+	// Warn journals a warning.
+	Warn(text string) error
+	// Note journals a line that only informs.
+	Note(text string) error
+}
+
+// A partOf links the Runner of a part to the run of its Sequence.
+type partOf struct {
+	title     string   // of the Sequence
+	announced []string // the warnings that it has journaled
+	isCleanUp bool
+}
+
+// omits reports whether a record of a part would repeat one of its Sequence. A built-in procedure keeps
+// its first and its last record, because later runs look for those.
+func (p *partOf) omits(rec journal.Record) bool {
+	if p == nil {
+		return false
+	}
+	switch rec.State {
+	case journal.Began, journal.Finished, journal.Failed, journal.Refused:
+		return rec.Procedure == p.title
+	case journal.Warned:
+		return slices.Contains(p.announced, rec.Detail)
+	}
+	return false
+}
+
+// titled is a part with the name of its Sequence.
+type titled struct {
+	plan.Procedure
+	title string
+}
+
+func (t titled) String() string         { return t.title }
+func (t titled) Unwrap() plan.Procedure { return t.Procedure }
+
+// openRun is newRun for any procedure. The run of a Sequence observes and plans for its decisive part.
+func (r *Runner) openRun(ctx context.Context, p plan.Procedure) (*run, error) {
+	run := r.newRun(p)
+	sequence, isSequence := plan.ProcedureAs[Sequence](p)
+	if !isSequence {
+		return run, nil
+	}
+	var err error
+	if run.view, err = run.observer.Observe(ctx, fact.Scope(fact.EveryHost)); err != nil {
+		return run, err
+	}
+	decisive, err := sequence.Open(ctx, r.Site.Observer(), run.view)
+	if err != nil {
+		return run, err
+	}
+	run = r.newRun(titled{decisive, p.String()})
+	run.sequence = sequence
+	return run, nil
+}
+
+// doSequence is Do for a Sequence.
+func (r *Runner) doSequence(ctx context.Context, p plan.Procedure) (Result, error) {
+	began := r.Site.Now()
+	run, err := r.openRun(ctx, p)
+	defer func() { releaseLock(ctx, r.Site.Observer().During(r.latest)) }() // the last part has it
+	if err == nil {
+		err = run.beginSequence(ctx)
+	}
+	run.result.Plan, run.result.View = run.plan, run.view
+	end := journal.Record{State: journal.Finished, Detail: "nothing to do"}
+	if err == nil && !run.plan.Empty() {
+		end.Detail = ""
+		err = run.runParts(ctx)
+	}
+	run.result.Took = r.Site.Now().Sub(began)
+	run.result.Changed = r.changed.Load()
+	if err != nil {
+		return run.result, run.recordFailure(err)
+	}
+	return run.result, run.record(end)
+}
+
+// beginSequence is the phases of a run up to its first step.
+func (r *run) beginSequence(ctx context.Context) error {
+	if err := r.observeAndPlan(ctx); err != nil {
+		return err
+	}
+	if err := r.announce(); err != nil {
+		return err
+	}
+	if r.plan.Empty() {
+		return r.guardEmptyPlan(ctx)
+	}
+	isGuarded := !r.sequence.HasStoppedMember()
+	if isGuarded {
+		if err := r.guard(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.confirm(); err != nil {
+		return err
+	}
+	if err := r.lock(ctx); err != nil || !isGuarded {
+		return err
+	}
+	return r.replan(ctx)
+}
+
+// A partRunner implements Parts.
+type partRunner struct {
+	whole     *run
+	announced []string
+	followUps []advice.Note
+}
+
+// runParts leaves the run with the result of the last part, and with what all parts have left to the user.
+func (r *run) runParts(ctx context.Context) error {
+	grouped := advice.NoteTexts(plan.NotesOf(r.plan))
+	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.Warnings, grouped)}
+	r.result.Patch = ""
+	err := r.sequence.RunParts(ctx, r.view, parts)
+	plan.WarnOfFollowUp(&r.result.Plan, r.view, parts.followUps...)
+	return err
+}
+
+// Do implements Parts.
+func (p *partRunner) Do(ctx context.Context, part plan.Procedure) (hasActed bool, err error) {
+	whole := &p.whole.result
+	pointsBefore := p.whole.killPoints
+	res, err := p.run(ctx, p.newRunner(), part)
+	whole.Plan = res.Plan
+	if err == nil {
+		whole.Patch += res.Patch
+		p.followUps = append(p.followUps, FollowUps(part, res.Plan, res.View)...)
+	}
+	if refusal, isRefusal := errors.AsType[*plan.Refusal](err); isRefusal && refusal.IsFailedStep {
+		err = errors.New(refusal.Found) // it is the user's own step, and no safeguard has refused it
+	}
+	return p.whole.killPoints > pointsBefore, err
+}
+
+// CleanUp implements Parts.
+func (p *partRunner) CleanUp(ctx context.Context, part plan.Procedure) error {
+	r := p.newRunner()
+	r.part.isCleanUp = true
+	r.NotAfter = time.Time{}
+	r.Journal = journal.JournalFunc(func(rec journal.Record) error {
+		err := p.whole.Journal.Append(rec)
+		if errors.Is(err, plan.ErrInterrupted) { // the terminal is gone, and the file has the record
+			return nil
+		}
+		return err
+	})
+	_, err := p.run(context.WithoutCancel(ctx), r, part)
+	return err
+}
+
+// Warn implements Parts.
+func (p *partRunner) Warn(text string) error { return p.whole.warn(text) }
+
+// Note implements Parts.
+func (p *partRunner) Note(text string) error {
+	return p.whole.record(journal.Record{State: journal.Warned, Detail: text, Note: true})
+}
+
+func (p *partRunner) run(ctx context.Context, r *Runner, part plan.Procedure) (Result, error) {
+	r.Site.Observer().ForgetHistory() // the earlier parts have added to it
+	res, err := r.Do(ctx, part)
+	whole := &p.whole.result
+	if !res.View.Taken.IsZero() {
+		whole.View = res.View
+	}
+	whole.postgresChanges = append(whole.postgresChanges, res.postgresChanges...)
+	whole.lostRows = append(whole.lostRows, res.lostRows...)
+	return res, err
+}
+
+// newRunner returns the Runner of one part. The review was of the whole.
+func (p *partRunner) newRunner() *Runner {
+	r := *p.whole.Runner
+	r.Expect = ""
+	r.part = &partOf{title: p.whole.procedure.String(), announced: p.announced}
+	if r.Agree != nil {
+		r.Agree = p.agree
+	}
+	return &r
+}
+
+// agree asks for the consent of a part, unless the user has given it with that for the whole.
+func (p *partRunner) agree(needed plan.Consent) error {
+	given := p.whole.plan.Consent
+	isNew := func(line string) bool { return !slices.Contains(given.Shown, line) }
+	if given != nil && given.Code == needed.Code && !slices.ContainsFunc(needed.Shown, isNew) {
+		return nil
+	}
+	return p.whole.Agree(needed)
+}
+
+// acquireLock takes the lock, unless the run is a part that has been handed one which serves it. A part that
+// needs the lock in other places, such as on the hosts during an outage, releases it and takes it again.
+func (r *run) acquireLock(ctx context.Context, v view.View, waiting func(string)) error {
+	where, title := lockScopeOf(r.plan, v), r.procedure.String()
+	if r.part != nil {
+		title = r.part.title
+	}
+	if held := r.observer.Run().Lock.Load(); held != nil {
+		isOnlyInCluster := held.Lease != 0 && len(held.LockedHosts) == 0
+		mustBeTakenAgain := r.part.isCleanUp && r.observer.CheckLock(ctx) != nil
+		if isOnlyInCluster && !where.onHosts && !mustBeTakenAgain {
+			return held.KnownLoss()
+		}
+		releaseLock(ctx, r.observer)
+	}
+	return acquireLock(ctx, r.observer, v, title, where, waiting)
+}
+
+// releaseLock releases the lock, unless the next part of a Sequence needs it.
+func (r *run) releaseLock(ctx context.Context) {
+	if r.part == nil {
+		releaseLock(ctx, r.observer)
+	}
+}

@@ -1,0 +1,77 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A setback is the failure of an action that another plan may avoid.
+type setback interface {
+	error
+	// ruleOut keeps later plans from making the same attempt, and says what happens next. It
+	// returns false if that attempt was ruled out before.
+	ruleOut(s *runState) (next string, ok bool)
+}
+
+// errPlanAgain ends a run after a setback. Do then begins another.
+var errPlanAgain = errors.New("plan again")
+
+// planAgainOrFail ends a run in which a step has failed.
+func (r *run) planAgainOrFail(ctx context.Context, failed error) error {
+	s, found := errors.AsType[setback](failed)
+	if !found || ctx.Err() != nil {
+		return r.recordFailure(failed)
+	}
+	next, ok := s.ruleOut(r.runState)
+	if !ok {
+		return r.recordFailure(failed)
+	}
+	return cmp.Or(r.warn(fmt.Sprintf("%s: %v", next, failed)), errPlanAgain)
+}
+
+// EarlierStepsOf returns the steps of the plans that a run had before its last one.
+func EarlierStepsOf(r Result) []plan.Step { return r.earlierSteps }
+
+func isSetback(err error) bool {
+	_, found := errors.AsType[setback](err)
+	return found
+}
+
+// A failedAttempt is the first failure of a step that has an alternative.
+type failedAttempt struct{ error }
+
+func (e failedAttempt) Unwrap() error { return e.error }
+
+func (failedAttempt) ruleOut(*runState) (next string, ok bool) { return "planning again", true }
+
+// asSetback rules the step out at once, so that one new plan covers the failures of all lanes.
+func (r *run) asSetback(s plan.Step, failed error) error {
+	if !s.HasAlternative {
+		return failed
+	}
+	if s.Host != "" && (errors.Is(failed, host.ErrUnreachable) || !view.HostOrZero(r.view, s.Host).Reachable()) {
+		return r.onFirstFailure(view.Attempt{Host: s.Host}, failed) // the step may work when that host is back
+	}
+	return r.onFirstFailure(plan.AttemptOf(s), failed)
+}
+
+func (s *runState) onFirstFailure(attempt view.Attempt, failed error) error {
+	if _, hasFailedBefore := s.failedAttempts.LoadOrStore(attempt, true); hasFailedBefore {
+		return failed
+	}
+	return failedAttempt{failed}
+}
+
+func (s *runState) attemptsThatFailed() map[view.Attempt]bool {
+	all := map[view.Attempt]bool{}
+	for attempt := range s.failedAttempts.Range {
+		all[attempt.(view.Attempt)] = true
+	}
+	return all
+}

@@ -1,0 +1,85 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
+	"github.com/etcdrill/etcdrill/sop/plan"
+)
+
+// withSigningRequests writes the signing requests that a refusal calls for, and names them in its hint. It
+// writes only to files/pki.
+func (r *run) withSigningRequests(ctx context.Context, err error) error {
+	refusal, isRefused := errors.AsType[*plan.Refusal](err)
+	if !isRefused || len(refusal.SigningRequests) == 0 {
+		return err
+	}
+	var paths []string
+	for _, request := range r.signingRequests(refusal) {
+		path := r.observer.PKI.CSRPath(request.Name)
+		if slices.Contains(paths, path) {
+			continue
+		}
+		if failed := r.writeSigningRequest(ctx, request); failed != nil {
+			plan.SetHint(refusal, advice.Say(fmt.Sprintf("%s could not be written: %v; correct that, and run the same command again",
+				path, failed)))
+			return err
+		}
+		paths = append(paths, path)
+	}
+	plan.SetHint(refusal, advice.Say(fmt.Sprintf("have the CA sign these requests for server and client authentication, "+
+		"with the requested names: %s. "+
+		"Save each certificate, with that of the issuing CA if there is one, as %s, and run the same command again. "+
+		"If the CA's key was in files/pki, restore files/pki/ca/ca.key instead",
+		strings.Join(paths, ", "), r.observer.PKI.CertPath("NAME"))))
+	return err
+}
+
+// signingRequests includes those that the same safeguard has for other hosts, so that the CA is asked once.
+func (r *run) signingRequests(refusal *plan.Refusal) []plan.SigningRequest {
+	all := refusal.SigningRequests
+	for _, s := range r.plan.Needs {
+		if s.Name != refusal.Safeguard {
+			continue
+		}
+		if other, isRefused := errors.AsType[*plan.Refusal](s.Holds(r.view)); isRefused {
+			all = slices.Concat(all, other.SigningRequests)
+		}
+	}
+	return all
+}
+
+// writeSigningRequest does not store a key that it reads from a host.
+func (r *run) writeSigningRequest(ctx context.Context, request plan.SigningRequest) error {
+	dir := r.observer.PKI
+	if request.KeyHost == "" {
+		_, err := dir.RequestLike(r.observer.Random, request.Name, request.Template)
+		return err
+	}
+	file, err := readTLSFile(ctx, r.observer, r.view, request.KeyHost, request.KeyFile)
+	if err != nil {
+		return err
+	}
+	key, err := certs.ParseKey(file.Content)
+	if err != nil {
+		return fmt.Errorf("%s on %s: %w", request.KeyFile, request.KeyHost, err)
+	}
+	text, err := certs.Request(r.observer.Random, request.Template, key)
+	if err != nil {
+		return err
+	}
+	for _, path := range []string{dir.CertPath(request.Name), dir.CSRPath(request.Name)} {
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+	}
+	return atomicfile.Write(dir.CSRPath(request.Name), text, 0o644)
+}

@@ -1,0 +1,164 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/state/statedir"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// saveSnapshot streams the key space of a follower to a file, verifies it, and writes a
+// record beside it.
+func saveSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View) (answer string, err error) {
+	d := awaitPrefetch(ctx, s, a, v)
+	if d == nil {
+		if d, err = downloadSnapshot(ctx, s, a, v, false); err != nil {
+			return "", err
+		}
+	}
+	defer d.Discard()
+	saved, err := d.Wait(ctx)
+	if err == nil {
+		saved, err = d.commit()
+	}
+	if err != nil {
+		if a.Only {
+			err = withDonor(err, a.From, plan.DonorChosen(a))
+		}
+		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
+	}
+	saved.From, saved.ClusterID, saved.Members, saved.Version = d.from.Endpoint, d.cluster, d.members, d.from.Version
+	saved.Taken = d.ended.UTC()
+	saved.Survivor = a.Only
+	saved.Behind = a.Only && step.HasNewerSurvivor(v, a.From)
+	if plan.DonorChosen(a) { // it need not be the data of the cluster
+		saved.Survivor, saved.Members = false, nil
+	}
+	return recordSnapshot(s, saved, d.path, a.To != "")
+}
+
+// A memberDownload is the download of a snapshot from a running member.
+type memberDownload struct {
+	*download
+	from    view.Look
+	cluster uint64
+	members []uint64
+	ended   time.Time // set when the last byte has arrived
+}
+
+// downloadSnapshot picks a member and starts the download. If other steps run meanwhile, it
+// needs its own connection, so that their requests do not queue behind it.
+func downloadSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View, ownConnection bool) (*memberDownload, error) {
+	from, err := pickSnapshotSource(ctx, s, a, v)
+	if err != nil {
+		return nil, err
+	}
+	path := a.To
+	if path == "" {
+		if err := os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700); err != nil {
+			return nil, fmt.Errorf("save snapshot: %w", err)
+		}
+		RemoveAbandonedDownloads(s.StateDir().SnapshotsDir())
+		if err := PruneSnapshots(s, statedir.SnapshotsToKeep-1); err != nil { // first, because the disk may be full afterwards
+			return nil, err
+		}
+		path = filepath.Join(s.StateDir().SnapshotsDir(), journal.RunStamp(s.Now())+".db")
+	}
+	d := &memberDownload{from: from, cluster: from.ClusterID, members: v.IDs()}
+	dial := s.MemberConn
+	if ownConnection {
+		dial = s.Login().Dial
+	}
+	d.download, err = StartDownload(ctx, path, d.from.DBSize, func(ctx context.Context, w io.Writer) error {
+		c, err := dial(ctx, d.from.Endpoint)
+		if err != nil {
+			return err
+		}
+		if ownConnection {
+			defer c.Close()
+		}
+		r, err := c.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		_, err = io.Copy(w, r)
+		d.ended = s.Now()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
+	}
+	return d, nil
+}
+
+// recordSnapshot writes what is known of a snapshot beside it.
+func recordSnapshot(s *observe.Observer, saved view.Saved, path string, elsewhere bool) (string, error) {
+	b, err := json.MarshalIndent(saved, "", "  ")
+	if err != nil {
+		return "", fmt.Errorf("save snapshot: %w", err)
+	}
+	if err := atomicfile.Write(path+".json", append(b, '\n'), 0o600); err != nil {
+		return "", fmt.Errorf("save snapshot: %w", err)
+	}
+	if elsewhere {
+		// Record it in the snapshots directory too, so that it counts like one that is stored
+		// there.
+		if err := os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700); err == nil {
+			name := journal.RunStamp(s.Now()) + ".elsewhere.json"
+			if abs, err := filepath.Abs(path); err == nil {
+				saved.Path = abs
+				if b, err := json.MarshalIndent(saved, "", "  "); err == nil {
+					_ = atomicfile.Write(filepath.Join(s.StateDir().SnapshotsDir(), name), b, 0o600) // best effort
+				}
+			}
+		}
+	}
+	if err := PruneSnapshots(s, statedir.SnapshotsToKeep); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s",
+		saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12]), nil
+}
+
+// PruneSnapshots removes old snapshots from the admin host's snapshots directory.
+func PruneSnapshots(s *observe.Observer, last int) error {
+	for _, name := range s.StateDir().OldSnapshots(last) {
+		err := os.Remove(name)
+		if jerr := os.Remove(name + ".json"); !errors.Is(jerr, fs.ErrNotExist) {
+			err = errors.Join(err, jerr)
+		}
+		if err != nil {
+			return fmt.Errorf("remove an old snapshot: %w", err)
+		}
+	}
+	return nil
+}
+
+// FreeBytes returns the free space on the filesystem that holds a path, or would hold it.
+// It returns zero if that is unknown.
+func FreeBytes(path string) int64 {
+	var disk unix.Statfs_t
+	for unix.Statfs(path, &disk) != nil {
+		if path == filepath.Dir(path) {
+			return 0
+		}
+		path = filepath.Dir(path)
+	}
+	return int64(disk.Bavail) * int64(disk.Bsize)
+}

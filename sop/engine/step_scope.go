@@ -1,0 +1,147 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// stepScopes say what is observed for a step.
+type stepScopes struct {
+	before view.Scope // for its safeguards
+	until  view.Scope // for its condition
+	partly bool       // a partial observation of the host is enough to begin
+}
+
+// scopesOf returns the union of what a step, its safeguards and its action have declared.
+func (r *run) scopesOf(s plan.Step) stepScopes {
+	own := fact.Scope(plan.StepReads(s))
+	part := observe.StepGlimpse(s, r.view)
+	ofAction := r.actionScope(s, own)
+	ofSafeguards := safeguardScope(s, own, ofAction)
+
+	partly := part != nil && len(s.Needs) == 0 && len(own.Also) == 0
+	needsWholeHost := !partly || fact.NeedsWholeHost(ofSafeguards)
+	return stepScopes{
+		before: fact.Add(ofSafeguards, fact.Only(part), fact.If(needsWholeHost, fact.WholeHost)),
+		until:  fact.Add(ofAction, fact.Only(part)),
+		partly: partly,
+	}
+}
+
+// actionScope has the hosts of a step, and what its action can change. own is what the step has declared.
+func (r *run) actionScope(s plan.Step, own view.Scope) view.Scope {
+	traits := plan.TraitsOfAction(s.Act)
+	scope := r.scope(
+		r.about(s.Host),
+		fact.OtherHosts(own.Also...),
+		fact.If(traits.FilesOnly || waitsInLane(s), fact.MembersAsBefore),
+		fact.If(traits.InstallsPrograms, fact.Ports),
+	)
+	return fact.Add(scope, fact.If(traits.OnAdminHost, fact.NoHost))
+}
+
+// safeguardScope adds what a step and its safeguards read. For a change of members, that is every member's host.
+func safeguardScope(s plan.Step, own, ofAction view.Scope) view.Scope {
+	scope := fact.Add(ofAction, plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
+	traits := plan.TraitsOfAction(s.Act)
+	if !traits.ChangesMembership {
+		return scope
+	}
+	return fact.Add(scope,
+		fact.MemberHosts,
+		fact.If(traits.AddsMember, fact.PeerLinks),
+		fact.If(len(scope.Also) == 0, fact.OfOthersOnly(own.Glimpse)),
+	)
+}
+
+// observeBefore observes what a step needs in order to begin.
+func (r *run) observeBefore(ctx context.Context, s plan.Step, scopes stepScopes, isRetry bool) error {
+	if !isRetry && r.isFresh(scopes.before, scopes.partly) {
+		return nil
+	}
+	// The safeguards of a change of members need every host, and are not evaluated if it is skipped.
+	if plan.TraitsOfAction(s.Act).ChangesMembership && seemsDone(s, r.view) {
+		if err := r.confirmMembers(ctx, scopes.until, isRetry); err != nil {
+			return err
+		}
+		if seemsDone(s, r.view) {
+			return nil
+		}
+	}
+	return r.look(ctx, scopes.before)
+}
+
+func seemsDone(s plan.Step, v view.View) bool { return s.Until(v) == nil }
+
+// confirmMembers observes a scope, unless both it and the member list are fresh.
+func (r *run) confirmMembers(ctx context.Context, scope view.Scope, isRetry bool) error {
+	hasFreshMembers := r.isAfterLastChange(r.view.MembersQueriedAt)
+	if !isRetry && hasFreshMembers && r.isFresh(scope, scope.Glimpse != nil) {
+		return nil
+	}
+	return r.look(ctx, scope)
+}
+
+// observeAhead observes a host once for some steps that seem to be done and the step after them,
+// which would otherwise each observe it.
+func (r *run) observeAhead(ctx context.Context, all []numberedStep) error {
+	scope := r.scope(r.about(all[0].Host))
+	savesObservations := seemsDone(all[0].Step, r.view) && nextHasSafeguards(all, scope.Host, r.view)
+	if !savesObservations || r.isFresh(scope, true) {
+		return nil
+	}
+	return r.look(ctx, scope)
+}
+
+// isAfterLastChange reports whether a time is after the run's last action, or else after it took the lock.
+func (r *run) isAfterLastChange(t time.Time) bool {
+	since := cmp.Or(r.actedAt, r.lockedAt)
+	return !since.IsZero() && t.After(since) && t.After(r.waitedUntil)
+}
+
+// isFresh reports whether the run's view can stand for a new observation of a scope. If partly is set, a
+// partial observation of a host is enough.
+func (r *run) isFresh(scope view.Scope, partly bool) bool {
+	if scope.AllHosts || fact.IsCostly(scope) || !r.isAfterLastChange(r.view.Taken) {
+		return false
+	}
+	isOutdated := func(name string) bool {
+		h := view.HostOrZero(r.view, name)
+		if partly {
+			return !r.isAfterLastChange(view.LastObserved(h))
+		}
+		return !r.isAfterLastChange(h.Taken)
+	}
+	if scope.Host != "" && isOutdated(scope.Host) {
+		return false
+	}
+	return !slices.ContainsFunc(scope.Also, isOutdated)
+}
+
+// nextHasSafeguards reports whether the run comes to a step that observes all of a host for its
+// safeguards, before it goes on to another host.
+func nextHasSafeguards(all []numberedStep, name string, v view.View) bool {
+	for _, s := range all {
+		if name == "" || s.Host != name {
+			return false
+		}
+		if len(s.Needs) > 0 && !seemsDone(s.Step, v) {
+			return needsOnlyBasicView(s.Step)
+		}
+	}
+	return false
+}
+
+// needsOnlyBasicView reports whether a step needs only what every observation contains.
+func needsOnlyBasicView(s plan.Step) bool {
+	reads := fact.Scope(plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
+	readsOthers := len(plan.OtherHostsOf(s)) > 0 || plan.TraitsOfAction(s.Act).ChangesMembership
+	return !fact.IsCostly(reads) && !readsOthers && s.Rest == 0
+}

@@ -1,0 +1,39 @@
+package engine
+
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// executeTracked executes the action of a step between the calls of its Tracker. finish is for after the next
+// kill point, and returns the error of the action or of its record.
+func (r *run) executeTracked(ctx context.Context, s plan.Step, v view.View) (answer string, finish func() error) {
+	tracker := plan.TrackerOf(s)
+	if tracker.Begin != nil {
+		if err := tracker.Begin(ctx, v); err != nil {
+			return "", func() error { return err }
+		}
+	}
+	answer, err := execute(ctx, r.observer, r.newCertRule(), s.Act, v)
+	if err == nil && tracker.Succeed != nil {
+		if !tracker.IsUrgent {
+			return answer, tracker.Succeed
+		}
+		err = tracker.Succeed()
+	}
+	return answer, func() error { return err }
+}
+
+// WithClient calls a function with a client of one voter, which is logged in as the run is.
+func WithClient(ctx context.Context, s *observe.Observer, v view.View, f func(context.Context, *clientv3.Client) error) error {
+	conn, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return err
+	}
+	return callFunction(ctx, conn, plan.CallEtcd{Func: f})
+}

@@ -1,0 +1,205 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A running member is stopped only if it starts again in a trial. The trial comes before the stop,
+// before its binary is swapped, and at the end of a run that has changed its files without a restart.
+// If it fails, what the run has replaced is put back, and the member has never stopped.
+
+// startAfter returns the start of etcd that follows an action, or false if there is none to try.
+func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool) {
+	on, _ := a.(plan.On)
+	copied, copies := on.Act.(host.CopyProgram)
+	swapsBinary := copies && replacesBinary(v, a)
+	if !plan.StopsOrRestartsEtcd(v, a) && !swapsBinary {
+		return observe.NextStart{}, false
+	}
+	e := effectsOf(pl)
+	keepsCluster := !e.noCluster && !e.createsCluster
+	keepsMember := !slices.Contains(e.removed, on.Host) && !view.HasUnusedCluster(v, on.Host)
+	if !keepsCluster || !keepsMember {
+		return observe.NextStart{}, false
+	}
+	next := presentStart(v, on.Host)
+	if plan.RestartsEtcd(a) {
+		next.Files.AsLoaded = !plan.TakesDown(a) // a reboot loads the unit again
+		return next, true
+	}
+	later := slices.DeleteFunc(pl.Steps(), func(s plan.Step) bool {
+		return plan.HostOfAct(s.Act) != on.Host || s.Until(v) == nil
+	})
+	if at := slices.IndexFunc(later, func(s plan.Step) bool { return s.ID == plan.StepStart }); at >= 0 {
+		later = later[:at]
+	}
+	next.Files = guard.ReaderAfterWrites(v, on.Host, later)
+	if copies {
+		next.Program = copied.From
+		return next, true
+	}
+	bringsFiles := func(s plan.Step) bool { // they cannot be tried yet, so only the rollback covers them
+		t := plan.TraitsOfAction(s.Act)
+		return t.InstallsPrograms || t.DiscardedPath != "" || plan.TLSFileOf(s.Act) != ""
+	}
+	return next, slices.Contains(e.started, on.Host) && !slices.ContainsFunc(later, bringsFiles)
+}
+
+// presentStart is the start of etcd with what is on a host now.
+func presentStart(v view.View, name string) observe.NextStart {
+	return observe.NextStart{Files: view.SettingsReaderOn(v, name), Program: view.LayoutOn(v, name).Binary}
+}
+
+// tryStartBefore makes the trial start that an action needs. A trial takes time, so it then queries the
+// members again.
+func (r *run) tryStartBefore(ctx context.Context, a plan.Act) error {
+	next, needed := startAfter(r.plan, r.view, a)
+	if !needed {
+		return nil
+	}
+	if tried, err := r.tryStart(ctx, r.view, next); err != nil || !tried {
+		return err
+	}
+	return r.refresh(ctx, r.scope(fact.Subjects(r.plan.Subjects)))
+}
+
+// tryPendingChanges tries the changes that this run leaves for a later start.
+func (r *run) tryPendingChanges(ctx context.Context, v view.View) (_ view.View, err error) {
+	for _, name := range r.changes.pending() {
+		if v, err = r.observer.Observe(ctx, r.scopeOfHost(name)); err != nil {
+			return v, err
+		}
+		if _, err := r.tryStart(ctx, v, presentStart(v, name)); err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// tryStart makes a trial start for a running member, unless that has started with the same files.
+func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart) (tried bool, err error) {
+	name := next.Files.Host
+	unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]
+	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
+		return false, nil
+	}
+	var result guard.TrialResult
+	if result, next.Version, err = r.observer.TryAccessAndVersion(ctx, v, next.Files, next.Program); err != nil {
+		return false, err
+	}
+	isNew := isOtherVersion(v, name, next.Version)
+	hasChanged := isNew || r.changes.state(name) != changeNone || hasNewerFiles(v, name)
+	if hasChanged && result.Fault == view.FaultPrerequisite { // a waiver for it does not cover the trial
+		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+			return false, err
+		}
+	}
+	if hasChanged {
+		next.Serve = true
+		next.WithData = r.needsTrialWithData(v, name, next.Version)
+		result, err = r.observer.TryStart(ctx, v, next)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case result.Fault != view.NoFault:
+		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+			return false, err
+		}
+	case result.Unchecked != "":
+		detail := "it is not known whether etcd " + next.Version + " starts on " + name + ": " + result.Unchecked
+		err = r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
+	}
+	if next.WithData {
+		r.changes.setDataTriedWith(name, next.Version)
+	}
+	return hasChanged, err
+}
+
+// isOtherVersion reports whether the member on a host is known to run another version.
+func isOtherVersion(v view.View, name, version string) bool {
+	running := view.ReportOn(v, name).Version
+	return running != "" && version != running
+}
+
+// needsTrialWithData reports whether a new minor version has yet to be tried on a copy of a voter's data.
+func (r *run) needsTrialWithData(v view.View, name, version string) bool {
+	changesMinor := view.MinorVersion(version) != view.MinorVersion(view.ReportOn(v, name).Version)
+	return isServingVoter(v, name) && changesMinor && r.changes.dataTriedWith(name) != version
+}
+
+// hasNewerFiles reports whether a file of a member has changed since its process started.
+func hasNewerFiles(v view.View, name string) bool {
+	for file := range filesOfMember(v, name) {
+		if view.ChangedSinceStart(v, name, file) {
+			return true
+		}
+	}
+	return false
+}
+
+// startSafeguard returns the safeguard in whose name a run stops when a trial start fails.
+func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
+	switch {
+	case fault == view.FaultData:
+		return plan.Waivable(plan.SafeguardSpec{Name: safeguard.TakesData}.Build())
+	case fault == view.FaultSettings && newBinary:
+		return plan.SafeguardSpec{Name: safeguard.TakesConfiguration, Show: show.OnHost("systemctl cat %s", show.Unit())}.Build()
+	}
+	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SettingsReadable}.Build())
+}
+
+// refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.
+func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.Safeguard, failed guard.TrialResult) error {
+	s.Holds = func(view.View) error { return failed.Refusal(name) }
+	_, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{s}, v, name)
+	refusal, refused := errors.AsType[*plan.Refusal](err)
+	if !refused {
+		return err
+	}
+	outcome, undoErr := r.undoBeforeRestart(ctx, name, v)
+	if undoErr != nil {
+		outcome = "The rollback is not finished, and the same command continues it: " + undoErr.Error()
+	}
+	if outcome != "" {
+		refusal.Found += ". " + outcome
+	}
+	r.changes.setState(name, changeNone)
+	if others := r.changes.pending(); len(others) > 0 { // the run may have given them the same fault
+		refusal.Found += r.tryOtherChanges(ctx, v, others)
+	}
+	refusal.Found += r.pendingElsewhere(v, name)
+	return err
+}
+
+// tryOtherChanges tries the pending changes on some hosts, and names those that it has rolled back.
+func (r *run) tryOtherChanges(ctx context.Context, v view.View, hosts []string) string {
+	before, unread := r.observer.StateDir().Changes()
+	_, _ = r.tryPendingChanges(ctx, v) // pendingElsewhere names what it leaves
+	after, err := r.observer.StateDir().Changes()
+	if err := cmp.Or(unread, err); err != nil {
+		return fmt.Sprintf(". The files on %s may still be changed: %v", strings.Join(hosts, ", "), err)
+	}
+	undone := slices.DeleteFunc(hosts, func(h string) bool {
+		return !replacesAnything(before[h]) || replacesAnything(after[h])
+	})
+	if len(undone) == 0 {
+		return ""
+	}
+	return ". The trial start fails on " + strings.Join(undone, ", ") + " too, and the change is rolled back there"
+}

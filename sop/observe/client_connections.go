@@ -1,0 +1,109 @@
+package observe
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// probeConnections probes the clients against every URL that their lists may get, for Scope.Reach and
+// Scope.Shake. It leaves out the login, which costs a member 50 ms.
+func (s *Observer) probeConnections(ctx context.Context, v *view.View, scope view.Scope) {
+	if !scope.Reach && !scope.Shake {
+		return
+	}
+	var inScope []*view.HostView
+	for i, h := range v.Hosts {
+		isNew := scope.Reach && (!h.Taken.Before(v.Taken) || scope.Fill && !view.ConnectionsWork(h))
+		if h.Reachable() && (isNew || scope.Shake && h.Name == scope.Host) {
+			inScope = append(inScope, &v.Hosts[i])
+		}
+	}
+	byHost := make([][]plannedProbe, len(inScope))
+	for i, h := range inScope {
+		byHost[i] = planConnections(*v, *h)
+	}
+	s.runProbes(ctx, *v, byHost)
+	for i, h := range inScope {
+		var results []view.Connection
+		for _, p := range byHost[i] {
+			results = append(results, view.Connection{ClientProbe: p.ClientProbe, Handshake: p.request.Handshake()})
+		}
+		view.SetConnections(h, results)
+	}
+}
+
+// planConnections returns a probe for each client file on a host and each running voter. Without a quorum
+// a member does not answer reads, so there are none.
+func planConnections(v view.View, h view.HostView) (all []plannedProbe) {
+	found := h.FoundClients
+	for _, a := range plan.PatronictlFiles(h.Name) {
+		if !slices.ContainsFunc(found, func(c clients.Client) bool { return c.Path == a.At }) {
+			found = append(slices.Clip(found), clients.Client{Kind: clients.Patroni, Path: a.At})
+		}
+	}
+	for _, c := range found {
+		f := h.Facts.Files[c.Path]
+		if !v.Linear || !f.Exists || !plan.ListsThisCluster(v, h.Name, plan.ClientFileKinds[c.Kind], f.Content) {
+			continue
+		}
+		a, _ := ClientAccess(v, h, c)
+		for _, m := range v.LivingVoters() {
+			for _, url := range view.ReachableClientURLs(v, m) {
+				r := a.Request
+				r.ListsMembers = false // it depends on the login
+				if r.URL, r.User, r.Password = url, "", ""; r.API == "" || r.UsesTLS() && r.CA == "" {
+					r.API = probe.TCP // how the client talks to etcd is unknown
+				}
+				all = append(all, plannedProbe{request: r, member: m, ClientProbe: view.ClientProbe{
+					Host: h.Name, Kind: c.Kind, File: c.Path, API: r.API, Endpoint: url, MemberHost: v.HostOf(m)}})
+			}
+		}
+	}
+	return all
+}
+
+// probeLogins fills AuthState.Logins from the clients' probes. A login that cannot be probed from its
+// client's host is tried from here. Logins that worked are probed again only when all hosts are observed.
+func (s *Observer) probeLogins(ctx context.Context, v, last view.View, scope view.Scope) {
+	a := view.ReportedAuth(v)
+	if a == nil || !a.On || !scope.Auth {
+		return
+	}
+	logins := plan.ClientLogins(v)
+	if was := view.ReportedAuth(last); was != nil && !scope.AllHosts && !slices.ContainsFunc(logins, func(l plan.ClientCredentials) bool {
+		problem, tried := was.Logins[l.Key()]
+		return !tried || problem != ""
+	}) {
+		a.Logins = was.Logins
+		return
+	}
+	for _, p := range view.ClientProbes(s.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}))) {
+		key := plan.ClientCredentials{Host: p.Host, Path: p.File}.Key()
+		if p.Denied || p.Outcome == probe.Accepted && a.Logins[key] == "" {
+			a.Logins[key] = p.Reason
+		}
+	}
+	for _, l := range logins {
+		if _, probed := a.Logins[l.Key()]; !probed {
+			a.Logins[l.Key()] = s.loginProblem(ctx, v, l)
+		}
+	}
+}
+
+func (s *Observer) loginProblem(ctx context.Context, v view.View, l plan.ClientCredentials) string {
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+	defer stop()
+	c, err := s.VoterFor(ctx, v, 0)
+	if err == nil {
+		err = tryLogin(ctx, c, l.User, l.Password)
+	}
+	if err != nil {
+		return err.Error()
+	}
+	return ""
+}

@@ -1,0 +1,179 @@
+package observe
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+func needsClientSearch(scope view.Scope, known view.HostView) bool {
+	return scope.AllHosts && !scope.NoClients || known.Facts.Clock.IsZero()
+}
+
+// addClientSearch adds what is needed about the clients on a host to q, and returns what is new.
+func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool) host.Question {
+	var need host.Question
+	if search {
+		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
+	}
+	for _, c := range h.FoundClients {
+		u := h.Facts.Units[c.Unit]
+		member.Extend(&need, c.Sources(h.Facts))
+		member.Extend(&need, host.Question{Units: c.RequiredUnits(h.Facts)})
+		if c.Kind == clients.Patroni && c.Unit != "" {
+			member.Extend(&need, fenceQuestion(h, c.Unit))
+		}
+		if slices.ContainsFunc(plan.ClientEndpoints(h, c), hasHostName) {
+			need.Files = append(need.Files, view.HostsFile)
+		}
+		if _, found := c.Override(h.Facts); found { // one of these sets it
+			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
+		}
+	}
+	if _, listed := v.Wanted.PostgresOn(h.Name); listed || view.HasPostgres(h) {
+		pages := []string{view.PatroniRESTURL(v, h, "patroni")} // readPatroniPages asks for the other pages
+		for _, i := range view.PatroniInstances(h) {
+			pages = append(pages, view.InstanceURL(v, h, i, "patroni"))
+		}
+		member.Extend(&need, view.PatroniQuestion(v, h, pages...))
+		if view.ReadsPostgresData(v) {
+			askPostgresData(&need, h)
+		}
+		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
+			need.Programs = plan.VIPManagerPaths(h)
+		}
+		need.Addrs = true
+	}
+	more := member.Extend(q, need)
+	if need.Addrs && !q.Addrs {
+		more.Addrs, q.Addrs = true, true
+	}
+	return more
+}
+
+// fenceQuestion asks whether a Patroni has a fence, and if it is stopped, for what that has changed.
+func fenceQuestion(h view.HostView, unit string) host.Question {
+	q := host.Question{Files: []string{view.FenceRecordPath(unit), view.PatroniStopRecordPath(unit)}}
+	if fence := view.FenceOf(h, unit); fence.Stopped {
+		q.Files = append(q.Files, view.StartBlockPath(unit))
+		q.Dirs = []string{path.Dir(view.StartBlockPath(unit))}
+		q.Units = fence.Units
+	}
+	return q
+}
+
+func hasHostName(endpoint string) bool {
+	return view.IsHostName(view.HostOfURL(endpoint))
+}
+
+// findClients completes the observation of a host with its clients.
+func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View) view.HostView {
+	known := view.HostOrZero(last, h.Name)
+	search := needsClientSearch(scope, known)
+	h.FoundClients = known.FoundClients
+	h.Routes = known.Routes
+	if !search && view.HasPostgres(h) {
+		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
+		if q := clients.RestartedPatroniQuestion(h.Facts, h.FoundClients); len(q.Processes) > 0 {
+			listed, err := on.Look(ctx, q)
+			if err != nil {
+				return failedHost(h, err)
+			}
+			h.Facts.Processes = view.MergeFacts(h.Facts.Processes, listed.Processes)
+		}
+	}
+	const depth = 9 // process, unit, environment, directory, pattern, file, REST API, history files, and the result
+	for range depth {
+		if search {
+			h.FoundClients = rankedClients(h, v.Wanted.ClientFiles[h.Name], last)
+		}
+		more := addClientSearch(&h.LastQuestion, v, h, search)
+		if member.AsksNothing(more) {
+			break
+		}
+		rest, err := on.Look(ctx, more)
+		if err != nil {
+			return failedHost(h, err)
+		}
+		f := &h.Facts
+		f.Files, f.Units, f.Globs = view.MergeFacts(f.Files, rest.Files), view.MergeFacts(f.Units, rest.Units), view.MergeFacts(f.Globs, rest.Globs)
+		f.HTTP, f.Programs = view.MergeFacts(f.HTTP, rest.HTTP), view.MergeFacts(f.Programs, rest.Programs)
+		f.Dirs = view.MergeFacts(f.Dirs, rest.Dirs)
+		if more.Addrs {
+			f.Addrs = rest.Addrs
+		}
+	}
+	h.PatroniClusterReadAt = known.PatroniClusterReadAt
+	h.PatroniLastLoop = known.PatroniLastLoop
+	m, err := dcs.ParseReport(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body)
+	if err == nil && health.ReportedAfter(h, m.LastSeen, h.PatroniClusterReadAt) {
+		h.PatroniLastLoop = m.LastSeen
+	}
+	return h
+}
+
+// rankedClients returns the clients on a host, the units that use this cluster first.
+func rankedClients(h view.HostView, named []string, last view.View) []clients.Client {
+	var first, rest []clients.Client
+	for _, c := range clients.Find(h.Facts, named) {
+		if c.Unit != "" && config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(last, h.Name)) {
+			first = append(first, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return append(first, rest...)
+}
+
+// Dependents asks a voter which clients use the cluster. It only reads, and needs no
+// quorum.
+func (s *Observer) Dependents(ctx context.Context, c Etcd) *view.Dependents {
+	const most = 8
+	d := &view.Dependents{Watchers: -1}
+	all, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	if err != nil {
+		if plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied) {
+			return nil
+		}
+		return d
+	}
+	d.Keys = all.Count
+	page, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithLimit(10_000))
+	if err == nil {
+		for _, kv := range page.Kvs {
+			if kv.Lease != 0 && !strings.HasPrefix(string(kv.Key), view.LockKey) && len(d.Leased) < most {
+				d.Leased = append(d.Leased, string(kv.Key))
+			}
+		}
+	}
+	if n, err := c.Watchers(ctx); err == nil {
+		d.Watchers = n
+	}
+	return d
+}
+
+// readWatches queries a member for its open watches.
+func readWatches(ctx context.Context, c Etcd) *view.Watches {
+	open, err := c.Watchers(ctx)
+	if err != nil {
+		return nil // unknown without metrics
+	}
+	behind, err := c.Behind(ctx)
+	if err != nil {
+		return nil
+	}
+	return &view.Watches{Open: open, Behind: behind}
+}

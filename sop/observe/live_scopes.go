@@ -1,0 +1,105 @@
+package observe
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// readLiveScopes adds the keys of every Patroni scope. It searches the whole
+// key space, which also finds the scopes whose hosts are not known. A poll reuses the prefixes of that search.
+func (s *Observer) readLiveScopes(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
+	if !v.Linear {
+		return
+	}
+	if s.focus != nil {
+		*v = s.withLiveScopes(ctx, *v, s.focus.Prefixes)
+		return
+	}
+	known, wasRead := view.LiveScopes(last)
+	var prefixes []string
+	for _, k := range known {
+		prefixes = append(prefixes, k.Prefix)
+	}
+	if !wasRead || scope.AllHosts {
+		var err error
+		if prefixes, err = s.findScopePrefixes(ctx, *v); err != nil {
+			return
+		}
+	}
+	*v = AddLiveScopes(ctx, s, *v, prefixes)
+}
+
+// findScopePrefixes returns the prefixes that have Patroni's key "initialize".
+func (s *Observer) findScopePrefixes(ctx context.Context, v view.View) (prefixes []string, err error) {
+	const keysPerPage = 10_000
+	voter, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return nil, err
+	}
+	for from := "/"; ; {
+		page, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
+			end := clientv3.WithRange(clientv3.GetPrefixRangeEnd("/"))
+			return voter.KV().Get(ctx, from, end, clientv3.WithKeysOnly(), clientv3.WithLimit(keysPerPage))
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, kv := range page.Kvs {
+			if prefix, name := path.Split(string(kv.Key)); name == "initialize" {
+				prefixes = append(prefixes, prefix)
+			}
+			from = string(kv.Key) + "\x00"
+		}
+		if !page.More {
+			return prefixes, nil
+		}
+	}
+}
+
+// AddLiveScopes returns v with the keys below some prefixes, and below those of the instances on its hosts. If
+// any cannot be read, it adds none.
+func AddLiveScopes(ctx context.Context, s *Observer, v view.View, prefixes []string) view.View {
+	prefixes = append(prefixes, instancePrefixes(v)...)
+	return s.withLiveScopes(ctx, v, slices.Compact(slices.Sorted(slices.Values(prefixes))))
+}
+
+func (s *Observer) withLiveScopes(ctx context.Context, v view.View, prefixes []string) view.View {
+	voter, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return v
+	}
+	scopes, err := s.readKeysOfScopes(ctx, voter, prefixes)
+	if err != nil {
+		return v
+	}
+	return view.WithLiveScopes(v, scopes)
+}
+
+func (s *Observer) readKeysOfScopes(ctx context.Context, voter Etcd, prefixes []string) ([]view.ScopeKeys, error) {
+	return readEach(ctx, s.Deadlines[plan.Calling], prefixes, func(ctx context.Context, prefix string) (view.ScopeKeys, error) {
+		return readScopeKeys(ctx, voter, prefix)
+	})
+}
+
+func instancePrefixes(v view.View) (prefixes []string) {
+	for _, h := range v.Hosts {
+		prefixes = append(prefixes, prefixesOn(h)...)
+	}
+	return prefixes
+}
+
+func prefixesOn(h view.HostView) (prefixes []string) {
+	for _, i := range view.PatroniInstances(h) {
+		if i.Prefix != "" {
+			prefixes = append(prefixes, i.Prefix)
+		}
+	}
+	return prefixes
+}

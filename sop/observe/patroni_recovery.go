@@ -1,0 +1,185 @@
+package observe
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// askPostgresData adds the data directories of the instances on a host to a question.
+func askPostgresData(q *host.Question, h view.HostView) {
+	for _, i := range view.PatroniInstances(h) {
+		member.Extend(q, host.Question{Files: []string{view.HostsFile}}) // see resolvePostgresHosts
+		if i.DataDir != "" {
+			member.Extend(q, pgdata.Question(h.Facts, i.Location()))
+		}
+	}
+}
+
+// inspectPostgres finds where the WAL ends, for each instance on a host that does not report that.
+// An instance whose inspection fails is left without a result.
+func (s *Observer) inspectPostgres(ctx context.Context, on host.Host, h view.HostView, v view.View) view.HostView {
+	if !view.ReadsPostgresData(v) || !h.Reachable() {
+		return h
+	}
+	if s.run.SkipsWAL.Load() {
+		return h
+	}
+	results := map[string]host.Tried{}
+	for _, i := range view.PatroniInstances(h) {
+		data, err := pgdata.Read(h.Facts, i.Location())
+		if err != nil || !data.HasData || reportsEndOfWAL(v, h, i) {
+			continue
+		}
+		q := host.Question{Trials: []host.Trial{pgdata.InspectionTrial(i.Location(), data)}}
+		limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
+		facts, err := on.Look(limited, q)
+		stop()
+		if err == nil && len(facts.Trials) == 1 {
+			results[i.DataDir] = facts.Trials[0]
+		}
+	}
+	h.PostgresInspections = results
+	return h
+}
+
+// reportsEndOfWAL is true for a running primary. A replica may have more WAL than it reports, and only
+// its files show the last record, at which it is compared.
+func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bool {
+	state := view.InstanceState(v, h, i)
+	return state.IsConfirmed && state.Activity == activity.Primary
+}
+
+// AddPausedScopes returns v with the scopes that a recovery has paused, if all can be read.
+func AddPausedScopes(ctx context.Context, s *Observer, v view.View) view.View {
+	if !v.Linear {
+		return v
+	}
+	voter, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (Etcd, error) {
+		return s.VoterFor(ctx, v, 0)
+	})
+	if err != nil {
+		return v
+	}
+	records, err := s.readPauseRecords(ctx, voter)
+	if err != nil {
+		return v
+	}
+	scopes := make([]view.PausedScope, len(records))
+	prefixes := make([]string, len(records))
+	for n, record := range records {
+		if err := json.Unmarshal(record.Value, &scopes[n].Pause); err != nil {
+			scopes[n].Pause = view.Pause{ConfigDoubt: "the record of the pause cannot be read"}
+		}
+		prefixes[n] = strings.TrimPrefix(string(record.Key), view.PauseKeys)
+	}
+	present, err := s.readKeysOfScopes(ctx, voter, prefixes)
+	if err != nil {
+		return v
+	}
+	for n, keys := range present {
+		scopes[n].Prefix = keys.Prefix
+		scopes[n].Keys = keys.Keys
+		scopes[n].ConfigRevision = keys.ConfigRevision
+	}
+	return view.WithPausedScopes(v, scopes)
+}
+
+// readPauseRecords reads those of the focus, or else all in one request.
+func (s *Observer) readPauseRecords(ctx context.Context, voter Etcd) ([]*mvccpb.KeyValue, error) {
+	prefixes, options := []string{"/"}, []clientv3.OpOption{clientv3.WithPrefix()}
+	if s.focus != nil {
+		prefixes, options = s.focus.Prefixes, nil
+	}
+	found, err := readEach(ctx, s.Deadlines[plan.Calling], prefixes, func(ctx context.Context, prefix string) ([]*mvccpb.KeyValue, error) {
+		reply, err := voter.KV().Get(ctx, view.PauseKeys+prefix, options...)
+		if err != nil {
+			return nil, err
+		}
+		return reply.Kvs, nil
+	})
+	return slices.Concat(found...), err
+}
+
+// readScopeKeys reads the keys of one scope.
+func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKeys, error) {
+	scope := view.ScopeKeys{Prefix: prefix, Keys: map[string]string{}}
+	keys, err := voter.KV().Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return scope, err
+	}
+	for _, kv := range keys.Kvs {
+		name := strings.TrimPrefix(string(kv.Key), scope.Prefix)
+		scope.Keys[name] = string(kv.Value)
+		if name == "config" {
+			scope.ConfigRevision = kv.ModRevision
+		}
+	}
+	return scope, nil
+}
+
+// readRecovery adds what a recovery needs once the hosts are read: the paused scopes, and the checksums of WAL.
+func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
+	if !view.ReadsPostgresData(*v) {
+		return
+	}
+	if s.run.OnlyRepairs || scope.ReadsLiveScopes {
+		s.readLiveScopes(ctx, v, scope, last)
+		v.SurvivingLeaderKeys = last.SurvivingLeaderKeys
+		if scope.AllHosts {
+			s.readSurvivingLeaderKeys(ctx, v)
+		}
+	}
+	mayHaveScopes := len(v.Wanted.Postgres) > 0 || view.LastSeed(v.Admin) != nil
+	if mayHaveScopes || scope.ReadsPausedScopes {
+		*v = AddPausedScopes(ctx, s, *v)
+	}
+	if !s.run.SkipsWAL.Load() {
+		s.readChecksums(ctx, v)
+	}
+	if scope.AllHosts {
+		s.resolvePostgresHosts(ctx, v)
+	}
+}
+
+// resolvePostgresHosts resolves the names that are needed to match the hosts in primary_conninfo and in
+// Patroni's keys with those of the inventory.
+func (s *Observer) resolvePostgresHosts(ctx context.Context, v *view.View) {
+	var listed, others []string
+	for _, h := range v.Hosts {
+		listed = append(listed, h.Name, v.Spec(h.Name).IP, v.Spec(h.Name).Addr)
+		for _, i := range view.PatroniInstances(h) {
+			data, _ := pgdata.Read(h.Facts, i.Location()) // it names no host then
+			others = append(others, data.Upstream)
+		}
+	}
+	scopes, _ := view.LiveScopes(*v)
+	for _, scope := range scopes {
+		for _, name := range scope.Keys.MemberNames() {
+			member, _ := scope.Keys.Member(name) // it names no host then
+			others = append(others, member.Address())
+		}
+	}
+	slices.Sort(listed)
+	others = slices.DeleteFunc(others, func(address string) bool {
+		_, isListed := slices.BinarySearch(listed, address)
+		return isListed || address == ""
+	})
+	if len(others) > 0 {
+		v.ResolvedAddresses = s.resolveHosts(ctx, *v, slices.Concat(others, listed))
+	}
+}

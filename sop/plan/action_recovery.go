@@ -1,0 +1,141 @@
+package plan
+
+import (
+	"errors"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// These are the actions of a recovery under Patroni. What they write depends on the instances, which
+// are read immediately before: see package recovery.
+
+// RecordSeed records the view.Seed of the cluster with a token.
+type RecordSeed struct {
+	Token, Stamp string
+	Snapshot     view.Saved // zero for a rebuild
+	// RaisesRaftIndex is set if clients may have tokens of the old cluster.
+	RaisesRaftIndex bool
+}
+
+func (a RecordSeed) String() string { return "record the keys that the new cluster starts with" }
+
+// ByHand implements Act.
+func (a RecordSeed) ByHand(view.View) []string {
+	return []string{"# keep Patroni away from the new members until each scope has the key initialize, no key leader, " +
+		`and a key config with the primary's patroni.dynamic.json and "pause": true`}
+}
+
+// SendSeededSnapshot sends a copy of a snapshot that has the keys of a recorded seed.
+type SendSeededSnapshot struct {
+	Host     string
+	Snapshot host.PutFile // its SHA256 is that of the unchanged snapshot; a rebuild has only Path
+	Token    string       // of the seed
+}
+
+func (a SendSeededSnapshot) String() string {
+	return "send a snapshot in which Patroni is paused to " + a.Snapshot.Path + " on " + a.Host
+}
+
+// ByHand implements Act. No tool of etcd edits a snapshot.
+func (a SendSeededSnapshot) ByHand(v view.View) []string {
+	if a.Snapshot.From == "" {
+		return []string{"# by hand, the members start without data"}
+	}
+	return On{a.Host, a.Snapshot}.ByHand(v)
+}
+
+// RecordDivergence adds the instances that have different WAL records to the record of a paused scope.
+type RecordDivergence struct{ Prefix string }
+
+func (a RecordDivergence) String() string { return "update " + view.PauseKeys + a.Prefix }
+
+// ByHand implements Act.
+func (a RecordDivergence) ByHand(view.View) []string {
+	return []string{"# by hand, note which instances have different WAL records"}
+}
+
+// StartPostgres has a paused Patroni start its PostgreSQL, in the role that it had.
+type StartPostgres struct {
+	Prefix     string // of the scope
+	Host, File string // File is Patroni's configuration
+}
+
+func (a StartPostgres) String() string { return "have Patroni start PostgreSQL on " + a.Host }
+
+// ByHand implements Act.
+func (a StartPostgres) ByHand(v view.View) []string {
+	return []string{CommandOnHost(v, a.Host, shell.Sprintf("patronictl -c %s restart SCOPE NAME", a.File))}
+}
+
+// ElectPrimary has the instance with the newest data take the leader key of a paused scope.
+type ElectPrimary struct{ Prefix string }
+
+func (a ElectPrimary) String() string {
+	return "have the instance with the newest data take " + a.Prefix + "leader"
+}
+
+// ByHand implements Act.
+func (a ElectPrimary) ByHand(view.View) []string {
+	return []string{"patronictl failover --candidate NAME   # only if no primary runs"}
+}
+
+// PausePatroni pauses a scope in the running cluster, and stores the record of that pause.
+type PausePatroni struct {
+	Prefix string
+	By     string // see view.Pause
+}
+
+func (a PausePatroni) String() string { return "add the pause to " + a.Prefix + "config" }
+
+// ByHand implements Act.
+func (a PausePatroni) ByHand(view.View) []string { return []string{"patronictl pause --wait"} }
+
+// ResumePatroni ends the pause of a scope.
+type ResumePatroni struct{ Prefix string }
+
+func (a ResumePatroni) String() string { return "remove the pause from " + a.Prefix + "config" }
+
+// ByHand implements Act.
+func (a ResumePatroni) ByHand(view.View) []string {
+	return []string{"patronictl resume   # only once the primary runs"}
+}
+
+// AddClientUser creates the user that some clients log in as, and a role of the same name with access
+// to their keys. The password is taken from their files, and is not part of the action.
+type AddClientUser struct {
+	User string
+	// WithPlannedLogins also counts the clients that get this user later: see PlannedLogin.
+	WithPlannedLogins bool
+}
+
+func (a AddClientUser) String() string { return "add user " + a.User + " with its role" }
+
+// ByHand implements Act.
+func (a AddClientUser) ByHand(view.View) []string {
+	return []string{
+		shell.Sprintf("etcdctl role add %[1]s && etcdctl role grant-permission --prefix=true %[1]s readwrite PREFIX", a.User),
+		shell.Sprintf("etcdctl user add %[1]s && etcdctl user grant-role %[1]s %[1]s", a.User),
+	}
+}
+
+// ErrKeysChanged means that an action changed nothing, because Patroni's keys were no longer as it had read them.
+var ErrKeysChanged = errors.New("its keys have changed since they were read")
+
+// ErrPatroniBusy means that Patroni has rejected a request, because it is still at work on its own start of PostgreSQL.
+var ErrPatroniBusy = errors.New("its Patroni is busy")
+
+func judgeStart(err error) Outcome {
+	if errors.Is(err, ErrPatroniBusy) {
+		return Postponed
+	}
+	return judgeHostError(err)
+}
+
+func judgeKeyEdit(err error) Outcome {
+	if errors.Is(err, ErrKeysChanged) {
+		return Postponed
+	}
+	return JudgeEtcdError(err)
+}

@@ -1,0 +1,199 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// Summary describes a plan for a reviewer: the stages, what changes on which host, what restarts,
+// what that means for PostgreSQL, and whether a run would be refused. It is empty for an empty
+// plan. Waived names the safeguards that the run would skip.
+func (p Plan) Summary(v view.View, waived ...string) string {
+	if p.Empty() {
+		return ""
+	}
+	checks := p.failedChecks(v, waived)
+	_, others := splitDeciding(checks)
+	failing := slices.DeleteFunc(others, func(c failedCheck) bool { return c.outcome == checkNeedsRoot })
+	var b strings.Builder
+	for _, note := range p.noteLines(failing) {
+		b.WriteString(textfmt.WrapText("", "  ", textfmt.Plain(note, false)))
+	}
+	stages := markSteps(p, v)
+	for _, group := range groupStages(p, v, stages) {
+		b.WriteString(group.text())
+	}
+	return b.String() + p.outcomeText(v, stages, checks)
+}
+
+// A stageGroup is one stage, or the stages that do the same for one host after another.
+type stageGroup struct {
+	title   string // with textfmt.HostMark
+	numbers []string
+	hosts   []string // of the titles
+	changes []*changeGroup
+	// possible are the changes that depend on what only root can read.
+	possible []*changeGroup
+}
+
+// A changeGroup is what some steps do on one host.
+type changeGroup struct {
+	host   string   // empty for the cluster and the admin host
+	titles []string // of steps that edit no file, or of the one step that edits one
+	edit   fileEdit
+}
+
+func (c *changeGroup) isEdit() bool { return c.edit.path != "" || len(c.edit.changes) > 0 }
+
+// groupStages returns the stages with the steps that would change something.
+func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGroup) {
+	edits := newEditReader(p, v)
+	for i, stage := range p.Stages {
+		title, name := markHostInTitle(stage, p.Subjects)
+		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
+			title += " (" + stageSkipReason(stage, v) + ")"
+		}
+		at := slices.IndexFunc(groups, func(g *stageGroup) bool { return g.title == title })
+		if at < 0 {
+			at, groups = len(groups), append(groups, &stageGroup{title: title})
+		}
+		g := groups[at]
+		g.numbers = append(g.numbers, strconv.Itoa(i+1))
+		g.hosts = textfmt.AppendNew(g.hosts, name)
+		for _, s := range stages[i] {
+			isChange := s.Act != nil || s.IsPlaceholder
+			if isChange && s.mark != markDone && !isLeftToDetails(s.Step) && s.possibleRestart() == "" {
+				g.add(stage, s, edits.editOf(s.Step))
+			}
+		}
+	}
+	return groups
+}
+
+// markHostInTitle puts textfmt.HostMark in the place of the subject, or the host of a step, that a title names.
+func markHostInTitle(stage Stage, subjects []string) (title, name string) {
+	hosts := slices.Clone(subjects)
+	for _, s := range stage.Steps {
+		hosts = append(hosts, s.Host, HostOfAct(s.Act))
+	}
+	for _, name := range hosts {
+		if marked := textfmt.MarkHost(stage.Title, name); marked != stage.Title {
+			return marked, name
+		}
+	}
+	return stage.Title, ""
+}
+
+// stageSkipReason says why a run would skip every step of a stage.
+func stageSkipReason(stage Stage, v view.View) string {
+	reason := NothingToChange
+	for _, s := range stage.Steps {
+		reason = cmp.Or(SkipReason(s, v), reason)
+	}
+	return reason
+}
+
+// isLeftToDetails reports whether a step only serves the one beside it, or is named in the last lines.
+func isLeftToDetails(s Step) bool {
+	call, _ := SystemctlOf(s.Act)
+	servesAnother := call.Verb == host.DaemonReload || call.Verb == host.ResetFailed || s.ID == StepMakeDropInDir
+	return servesAnother || KindOf(s.Act) == ActReloadPatroni
+}
+
+// add lists a step under its host, unless the title of its stage says the same.
+func (g *stageGroup) add(stage Stage, s markedStep, edit fileEdit) {
+	change := &changeGroup{host: s.Host, titles: []string{s.Title}, edit: edit}
+	if edit.path != "" {
+		change.titles = []string{"edit " + edit.path}
+	}
+	changes := &g.changes
+	if s.mark == markUnknown {
+		changes = &g.possible
+	}
+	if !change.isEdit() && s.Host == "" && strings.HasPrefix(stage.Title, s.Title) {
+		return
+	}
+	at := slices.IndexFunc(*changes, func(c *changeGroup) bool {
+		isSameFile := c.edit.path != "" && c.edit.path == edit.path
+		return c.host == s.Host && (isSameFile || !c.isEdit() && !change.isEdit())
+	})
+	if at < 0 {
+		*changes = append(*changes, change)
+		return
+	}
+	c := (*changes)[at]
+	c.titles = textfmt.AppendNew(c.titles, change.titles...)
+	c.edit.changes = textfmt.AppendNew(c.edit.changes, edit.changes...)
+}
+
+// text lists the changes under the title.
+func (g *stageGroup) text() string {
+	title := strings.ReplaceAll(g.title, textfmt.HostMark, strings.Join(g.hosts, ", "))
+	if len(g.numbers) > 1 {
+		title += " (in turn: stages " + strings.Join(g.numbers, ", ") + ")"
+	}
+	text := textfmt.WrapText(fmt.Sprintf("%2s ", g.numbers[0]), "   ", textfmt.Plain(title, false))
+	text += g.changesText(g.changes, "     ")
+	if len(g.possible) > 0 {
+		text += "     if needed:\n" + g.changesText(g.possible, "       ")
+	}
+	return text
+}
+
+// changesText lists some changes. Hosts that get the same change share its lines.
+func (g *stageGroup) changesText(changes []*changeGroup, indent string) string {
+	var b strings.Builder
+	var order []string
+	hostsOf := map[string][]string{}
+	for _, c := range changes {
+		text := strings.Join(append([]string{joinTitles(c.titles)}, c.edit.changes...), "\n")
+		order = textfmt.AppendNew(order, text)
+		hostsOf[text] = textfmt.AppendNew(hostsOf[text], c.host)
+	}
+	for _, text := range order {
+		lines := strings.Split(textfmt.Plain(text, false), "\n")
+		if hosts := hostsOf[text]; len(hosts) > 0 && !textfmt.SameItems(hosts, g.hosts) {
+			lines[0] = JoinFirstFew(hosts) + ": " + lines[0]
+		}
+		b.WriteString(textfmt.WrapText(indent, indent+"  ", lines[0]))
+		for _, line := range lines[1:] {
+			b.WriteString(indent + "  " + line + "\n")
+		}
+	}
+	return b.String()
+}
+
+// joinTitles joins the titles of steps. Neighbors that begin with the same verb share it.
+func joinTitles(titles []string) string {
+	var b strings.Builder
+	var previous string
+	for _, title := range titles {
+		verb, object, _ := strings.Cut(title, " ")
+		switch {
+		case verb == previous && object != "":
+			b.WriteString(", " + object)
+		case previous != "":
+			b.WriteString("; " + title)
+		default:
+			b.WriteString(title)
+		}
+		previous = cmp.Or(verb, previous)
+	}
+	return b.String()
+}
+
+// JoinFirstFew joins the start of a list of hosts, and counts the rest.
+func JoinFirstFew(hosts []string) string {
+	const most = 8
+	if len(hosts) > most+1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), len(hosts)-most)
+	}
+	return strings.Join(hosts, ", ")
+}

@@ -1,0 +1,51 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+)
+
+// Reading declares the facts that the condition of a step reads. Its safeguards declare their own.
+//
+// The hosts, or the part of its host, are observed at each poll. Costly facts are observed once,
+// before the step begins.
+func Reading(s Step, facts ...fact.Fact) Step {
+	s.reads = slices.Concat(s.reads, facts)
+	return s
+}
+
+// StepReads returns the facts that a step has declared, with Reading or in its exported fields.
+func StepReads(s Step) fact.Fact {
+	return fact.All(
+		fact.OtherHosts(s.Also...),
+		fact.If(s.Shake, fact.Handshakes),
+		fact.If(s.Hash, fact.Hashes),
+		fact.If(s.Try, fact.Trial),
+		fact.All(s.reads...),
+		fact.If(s.Sees != nil, fact.Only(s.Sees)), // last, because a user may set it on a built-in step
+	)
+}
+
+// OtherHostsOf returns the hosts that the condition of a step reads besides its own.
+func OtherHostsOf(s Step) []string { return fact.Scope(StepReads(s)).Also }
+
+// SafeguardsRead returns the facts that some safeguards read: those in the declaration of each name,
+// and those in its exported fields.
+func SafeguardsRead(needs ...Safeguard) fact.Fact {
+	var all []fact.Fact
+	for _, s := range needs {
+		all = append(all, fact.All(safeguard.Named(s.Name).Reads...), fact.OtherHosts(s.Also...), fact.If(s.Ports, fact.Ports))
+	}
+	return fact.All(all...)
+}
+
+// SafeguardsRecall returns the facts that some safeguards read only if an earlier observation has them.
+func SafeguardsRecall(needs ...Safeguard) fact.Fact {
+	var all []fact.Fact
+	for _, s := range needs {
+		all = append(all, fact.All(safeguard.Named(s.Name).Recalls...))
+	}
+	return fact.All(all...)
+}

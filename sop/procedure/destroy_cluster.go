@@ -1,0 +1,42 @@
+package procedure
+
+import (
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// DestroyCluster stops the whole cluster and sets its data aside. It honours etcd_clean and
+// etcd_safeguard.
+type DestroyCluster struct {
+	Clean, Safeguard *bool // override the inventory unless nil
+	Stamp            string
+}
+
+// String implements Procedure.
+func (p DestroyCluster) String() string {
+	return "destroyCluster" + overrideFlags(p.Clean, p.Safeguard)
+}
+
+func (p DestroyCluster) traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{RemovesCluster: true}
+}
+
+// Lossy implements Destructive.
+func (p DestroyCluster) Lossy() {}
+
+// Plan implements Procedure.
+func (p DestroyCluster) Plan(v view.View) (plan.Plan, error) {
+	pl := step.TeardownPlan(v, guard.CredentialsValid())
+	if len(guard.HostsWithEtcd(v)) == 0 {
+		pl.Stages = []plan.Stage{step.ForgetCluster("delete the record of the cluster")}
+		return step.UnlessDone(pl, v), nil
+	}
+	if err := step.CheckMayReplace(v, p.Clean, p.Safeguard); err != nil {
+		return plan.Plan{}, err
+	}
+	pl.Consent = plan.ConsentFor(v, "set aside", p.String())
+	pl.Stages = step.TearDown(v, p.Stamp)
+	return step.UnlessDone(pl, v), nil
+}

@@ -1,0 +1,74 @@
+package procedure
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// The clients to which enableAuth cannot give a login.
+
+const patronictlLogin = "etcd3.username and etcd3.password; Pigsty 4 gives it root's"
+
+// patronictlWithoutLogin returns the files of patronictl on infra hosts that have no login. They serve all
+// PostgreSQL clusters, so none of their users fits.
+func patronictlWithoutLogin(v view.View) (files []plan.Refresh) {
+	for _, name := range plan.InfraHosts(v) {
+		for _, a := range plan.PatronictlFiles(name) {
+			p, err := config.ParsePatroni(view.HostOrZero(v, name).Facts.Files[a.At].Content)
+			if err == nil && p.User == "" && plan.UsesCluster(v, a) {
+				files = append(files, a)
+			}
+		}
+	}
+	return files
+}
+
+func patronictlLogsIn() plan.Safeguard {
+	return plan.Waivable(plan.Check(safeguard.PatronictlLogin, func(v view.View) error {
+		var all plan.RefusalList
+		for _, file := range patronictlWithoutLogin(v) {
+			all = append(all, plan.RefusalSpec{
+				Host:   file.Host,
+				Found:  file.At + " has no login, so patronictl would be locked out",
+				Needed: "a patronictl that logs in",
+				Hint:   advice.Say("add " + patronictlLogin + ". Make the file readable only for the administrators"),
+			}.Build())
+		}
+		return all.OrElse(nil)
+	}))
+}
+
+// unknownClientsLogIn requires that no unknown client is connected, because its login cannot be checked.
+func unknownClientsLogIn() plan.Safeguard {
+	return plan.Waivable(plan.Check(safeguard.UnknownClients, func(v view.View) error {
+		hasCheckedClients := func(address string) bool {
+			isAdminHost := func(own string) bool { return view.HostOfURL(own) == address }
+			return slices.ContainsFunc(v.Admin.Connections, isAdminHost) || hasKnownLogin(v, address)
+		}
+		all := describeConnections(v, hasCheckedClients)
+		if len(all) == 0 {
+			return nil
+		}
+		return plan.RefusalSpec{
+			Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
+			Needed: "a manual check of those clients",
+			Hint: advice.Say("create a user for each of those clients, and restart it with that login; " +
+				"then add -waive=unknown-clients"),
+		}.Build()
+	}))
+}
+
+// hasKnownLogin reports whether an address is that of a host on which enableAuth maintains a login.
+func hasKnownLogin(v view.View, address string) bool {
+	hosts := plan.ClientEnvHosts(v)
+	for _, c := range plan.ClientLogins(v) {
+		hosts = append(hosts, c.Host)
+	}
+	return slices.ContainsFunc(hosts, func(name string) bool { return name == address || view.HasAddress(v, name, address) })
+}

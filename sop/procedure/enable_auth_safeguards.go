@@ -1,0 +1,379 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// clientsHaveCredentials requires that every known client will be able to log in.
+func clientsHaveCredentials() plan.Safeguard {
+	return clientCredentials(func(v view.View) loginCheck {
+		return func(c plan.ClientCredentials) error { return checkClientLogin(v, c) }
+	})
+}
+
+// clientsCanGetCredentials requires that every known client will be able to log in, once the run has written
+// the missing logins and created the users.
+func clientsCanGetCredentials() plan.Safeguard {
+	return clientCredentials(func(v view.View) loginCheck {
+		byUser := loginsByUser(v)
+		return func(c plan.ClientCredentials) error {
+			if plan.LacksLogin(v, c) {
+				if err := checkLoginCanBeWritten(v, c); err != nil {
+					return err
+				}
+			}
+			c = plan.PlannedLogin(v, c)
+			if !hasOwnUser(c) || sharesRole(view.ReportedAuth(v), c.User) {
+				if err := checkClientLogin(v, c); err != nil {
+					return err
+				}
+			}
+			return checkOnePassword(v, c, byUser[c.User])
+		}
+	})
+}
+
+// CanGiveLogins reports whether enableAuth can give every known client a login that works.
+func CanGiveLogins(v view.View) bool {
+	refuses := func(s plan.Safeguard) bool { return s.Holds(v) != nil }
+	return !slices.ContainsFunc(loginSafeguards(v), refuses)
+}
+
+// loginSafeguards are what enableAuth requires of the clients.
+func loginSafeguards(v view.View) []plan.Safeguard {
+	_, newest := view.ReleaseRange(v)
+	needs := []plan.Safeguard{clientsCanGetCredentials(), clientsCanLoadCredentials()}
+	return append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
+}
+
+// checkLoginCanBeWritten refuses a client without a login, unless the run can give it one.
+func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
+	refusal := plan.RefusalSpec{
+		Host:   c.Host,
+		Found:  c.Path + " has no user and password",
+		Needed: "a client that logs in",
+		Hint:   advice.Say(addLoginByHand),
+	}
+	h := view.HostOrZero(v, c.Host)
+	_, unwritable := plan.WriteClientLogin{Host: c.Host, Path: c.Path}.Write(v)
+	runs := view.RunsClient(h, c.Client) || c.Client.MainPID(h.Facts) != 0 // a process may outlive its unit
+	switch {
+	case runs && !step.CanLoadLogin(v, c):
+		refusal.Found += ", and etcdrill cannot make this client load them: it reloads or restarts only one " +
+			c.Client.Kind.Title() + " on a host, and needs a unit for that. Patroni must be that unit's " +
+			"main process, and the unit must have Type=notify-reload or ExecReload=/bin/kill -s HUP $MAINPID"
+	case plan.InventoryPassword(v, c.Host) == "":
+		refusal.Found += ", and " + varname.ClientPassword + " is not set for this host, or cannot be resolved"
+		refusal.Hint = advice.Say("choose a password for each PostgreSQL cluster, and set it as " +
+			varname.ClientPassword + " on that cluster's group in " + v.Inventory.Path)
+	case unwritable != nil:
+		refusal.Found += ", and etcdrill cannot add them: " + unwritable.Error()
+	default:
+		return nil
+	}
+	return refusal.Build()
+}
+
+const addLoginByHand = "add a user and password to the file, and reload the client. They are harmless while " +
+	"authentication is off, except for Patroni before " + patroni.FirstToLogIn + ", which must be upgraded first"
+
+// sharesRole reports whether another user has the role that is named after a user. A permission for that
+// role would be given to both.
+func sharesRole(a *view.AuthState, user string) bool {
+	if a == nil {
+		return false
+	}
+	for other, roles := range a.Users {
+		if other != user && slices.Contains(roles, user) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkOnePassword refuses a client if another one logs in as the same user with a different password.
+func checkOnePassword(v view.View, c plan.ClientCredentials, sameUser []plan.ClientCredentials) error {
+	if len(sameUser) == 0 || sameUser[0].Password == c.Password {
+		return nil
+	}
+	return plan.RefusalSpec{
+		Host: c.Host,
+		Found: fmt.Sprintf("%s would log in as %s with a different password than %s on %s",
+			c.Path, c.User, sameUser[0].Path, sameUser[0].Host),
+		Needed: "one password for each user",
+		Hint: advice.Say("use the same password in both files; a file without a login gets " +
+			varname.ClientPassword + " from " + v.Inventory.Path),
+	}.Build()
+}
+
+// A loginCheck returns the reason why a client would be locked out, or nil.
+type loginCheck func(plan.ClientCredentials) error
+
+// clientCredentials applies a check to every known client whose login can be read.
+func clientCredentials(checkIn func(view.View) loginCheck) plan.Safeguard {
+	return plan.SafeguardSpec{
+		Name: safeguard.ClientCredentials,
+		Show: show.Shell("etcdctl user list; etcdctl role list"),
+		Holds: func(v view.View) error {
+			for _, name := range plan.EndpointListHosts(v) {
+				if h, ok := v.Host(name); !ok || !h.Reachable() {
+					return plan.RefusalSpec{
+						Host: name,
+						Found: name + " cannot be reached, so the credentials of its clients cannot be " +
+							"checked: " + h.Problem,
+						Needed: "SSH access to every host that has clients",
+						Hint: advice.Say(view.AccessAdvice(h, "bring the host back, "+
+							"or remove it from the inventory if it is permanently gone")),
+					}.Build()
+				}
+			}
+			check := checkIn(v)
+			var hidden error
+			for _, c := range plan.ClientLogins(v) {
+				h := view.HostOrZero(v, c.Host)
+				if why := plan.CheckLoginReadable(v, c); why != nil {
+					hidden = why
+				} else if c.User == "" && c.Client.Patroni(h.Facts).IgnoresLoginVariables(h.Facts) {
+					return plan.RefusalSpec{
+						Host:   c.Host,
+						Needed: "a client that logs in",
+						Found: "Patroni ignores PATRONI_ETCD3_USERNAME unless another PATRONI_ETCD3_ " +
+							"variable is set",
+						Hint: advice.Say("also set PATRONI_ETCD3_PROTOCOL and restart Patroni (on a primary, switch over first), " +
+							"or put the login in " +
+							c.Path),
+					}.Build()
+				} else if err := check(c); err != nil {
+					return err
+				}
+			}
+			return hidden
+		},
+	}.Build()
+}
+
+// clientsLoadedCredentials requires that clients have loaded the credentials that are in their files.
+func clientsLoadedCredentials() plan.Safeguard {
+	return clientsTold(func(view.View, plan.ClientCredentials) bool { return false })
+}
+
+// clientsCanLoadCredentials is clientsLoadedCredentials without the clients that the run reloads or restarts.
+func clientsCanLoadCredentials() plan.Safeguard { return clientsTold(step.CanLoadLogin) }
+
+func clientsTold(isExempt func(view.View, plan.ClientCredentials) bool) plan.Safeguard {
+	return plan.Waivable(plan.SafeguardSpec{
+		Name: safeguard.ClientsTold,
+		Show: show.OnHost("systemctl show -p ExecMainStartTimestamp %s %s", step.PatroniUnit(), step.VIPManagerUnit()),
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, c := range plan.ClientLogins(v) {
+				found := step.WhyLoginIsNotLoaded(v, c)
+				if found == "" || isExempt(v, c) {
+					continue
+				}
+				if n := len(all); n > 0 && all[n-1].Host == c.Host {
+					all[n-1].Found += "; " + found
+					continue
+				}
+				all = append(all, plan.RefusalSpec{
+					Host:   c.Host,
+					Found:  found,
+					Needed: "programs that have loaded their user and password",
+					Hint: advice.Say("on that host, restart vip-manager and reload Patroni; " +
+						"a reload cannot be detected, so then add -waive=clients-told:" + c.Host),
+				}.Build())
+			}
+			return all.OrElse(nil)
+		},
+	}.Build())
+}
+
+// checkClientLogin returns the reason why a client would be locked out, or nil. The root user is created
+// with the given password, regardless of any earlier one.
+func checkClientLogin(v view.View, c plan.ClientCredentials) error {
+	a, root := view.ReportedAuth(v), v.Admin.Password
+	wants := "read"
+	if c.Writes {
+		wants = "readwrite"
+	}
+	user := textfmt.OrNone(c.User)
+	hint := advice.Say("%s; %s; %s; %s",
+		advice.Etcdctl("user", "add", user),
+		advice.Etcdctl("role", "add", user),
+		advice.Etcdctl("role", "grant-permission", "--prefix=true", user, fmt.Sprint(wants), c.Prefix),
+		advice.Etcdctl("user", "grant-role", user, user))
+	lacks := func(format string, args ...any) error {
+		return plan.RefusalSpec{
+			Host:   c.Host,
+			Found:  fmt.Sprintf(format, args...),
+			Needed: "a client that logs in as a user with the permissions it needs",
+			Hint:   hint,
+		}.Build()
+	}
+	switch {
+	case !c.IsComplete():
+		return plan.RefusalSpec{
+			Host:   c.Host,
+			Found:  c.Path + " has no user and password",
+			Needed: "a client that logs in",
+			Hint:   advice.Say(addLoginByHand),
+		}.Build()
+	case c.User == view.RootName && c.Password != root:
+		return plan.RefusalSpec{
+			Host: c.Host,
+			Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get",
+				c.Path),
+			Needed: "a client with valid credentials",
+			Hint: advice.Say("give the client its own user; or use the client's password for root, " +
+				"in ETCDCTL_PASSWORD or in etcd_root_password in the inventory"),
+		}.Build()
+	case c.User == view.RootName:
+		return nil
+	case a == nil:
+		return lacks("it is unknown whether etcd has the user %s", c.User)
+	case a.Users[c.User] == nil:
+		return lacks("etcd has no user %s, which %s uses", c.User, c.Path)
+	case !userMayAccess(a, c.User, c.Prefix, c.Writes):
+		return lacks("user %s, which %s uses, has no permission to %s %s", c.User, c.Path, wants, c.Prefix)
+	}
+	return nil
+}
+
+// userMayAccess reports whether a user may read the single key prefix or, with write, read and write all
+// keys with that prefix.
+func userMayAccess(a *view.AuthState, user, prefix string, write bool) bool {
+	var reads, writes bool
+	for _, role := range a.Users[user] {
+		if role == view.RootName {
+			return true
+		}
+		for _, p := range a.Roles[role] {
+			if !PermissionCovers(p, prefix, write) {
+				continue
+			}
+			reads = reads || p.PermType != authpb.WRITE
+			writes = writes || p.PermType != authpb.READ
+		}
+	}
+	return reads && (writes || !write)
+}
+
+// PermissionCovers reports whether a permission applies to a key or, with all, to every key with that
+// prefix. A permission that was granted without --prefix applies only to the exact key.
+func PermissionCovers(p *authpb.Permission, key string, all bool) bool {
+	from, to := string(p.Key), string(p.RangeEnd)
+	if to == "" {
+		return from == key && !all
+	}
+	endsInsidePrefix := all && strings.HasPrefix(to, key)
+	endsAfterKeys := to == "\x00" || (to > key && !endsInsidePrefix)
+	return from <= key && endsAfterKeys
+}
+
+// rootPasswordGiven requires that a password for root was given.
+func rootPasswordGiven() plan.Safeguard {
+	return plan.SafeguardSpec{
+		Name: safeguard.RootPassword,
+		Show: show.Shell("env | grep -c ETCDCTL_PASSWORD"),
+		Holds: func(v view.View) error {
+			if v.Admin.User == view.RootName {
+				return nil
+			}
+			return plan.RefusalSpec{
+				Found:  "no password for etcd's root user was given",
+				Needed: "a password for root",
+				Hint:   advice.Say(guard.CredentialsHint(v)),
+			}.Build()
+		},
+	}.Build()
+}
+
+// versionsAllowMemberList requires that no member runs a version that allows only root to read the member
+// list. Patroni must read that list.
+func versionsAllowMemberList() plan.Safeguard {
+	return plan.SafeguardSpec{
+		Name: safeguard.AuthVersion,
+		Show: show.Shell("etcdctl endpoint status --cluster -w table"),
+		Holds: func(v view.View) error {
+			for _, l := range v.Looks {
+				if version.Etcd(l.Version).Has(version.ListsMembersOnlyToRoot) && len(v.Wanted.Postgres) > 0 {
+					return plan.RefusalSpec{
+						Host: l.Host,
+						Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
+							"and Patroni must read it",
+						Needed: "a patch release without that bug",
+						Hint:   advice.Say("upgrade first: %s", advice.Upgrade("VERSION")),
+					}.Build()
+				}
+			}
+			return nil
+		},
+	}.Build()
+}
+
+// patronisLogIn requires that every Patroni with a user is compatible with an etcd release.
+// With authentication enabled, etcd 3.5.28 and later return the member list only to
+// authenticated clients. With authentication disabled, etcd 3.6 and later report that with a
+// different message, and an older Patroni does not start (patroni#3573, patroni#3525). There
+// is one safeguard per host, so that each can be waived separately.
+func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Version, authEnabled bool) []plan.Safeguard {
+	needsLogin := authEnabled && with.Has(version.ListsMembersAfterLogin)
+	if !needsLogin && !with.Has(version.RewordsAuthNotEnabled) {
+		return nil
+	}
+	listsOnlyToRoot := func(l view.Look) bool { return version.Etcd(l.Version).IsKnownToHave(version.ListsMembersOnlyToRoot) }
+	if authEnabled && slices.ContainsFunc(v.Looks, listsOnlyToRoot) {
+		return nil // no Patroni can start, and so show its version, until etcd has another release
+	}
+	var all []plan.Safeguard
+	for _, c := range logins {
+		isPatroni := c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path
+		mayHaveUser := c.User != "" || view.CheckReadableOn(v, c.Host, c.Path) != nil
+		if !isPatroni || !mayHaveUser {
+			continue
+		}
+		all = append(all, plan.Waivable(plan.SafeguardSpec{
+			Name: safeguard.PatroniVersion,
+			Show: show.OnHost("patroni --version"),
+			Holds: func(v view.View) error {
+				m, err := view.PatroniStatusOn(v, c.Host)
+				if err == nil && m.LogsIn() {
+					return nil
+				}
+				if why := view.CheckReadableOn(v, c.Host, c.Path); why != nil {
+					return why
+				}
+				r := plan.RefusalSpec{
+					Host: c.Host,
+					Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
+						"but is incompatible with authentication in etcd %s", textfmt.OrNone(m.Version), with),
+					Needed: "Patroni " + patroni.FirstToLogIn + " or newer",
+					Hint:   advice.Say("upgrade Patroni first, replicas before the primary"),
+				}.Build()
+				if err != nil {
+					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with "+
+						"authentication in etcd %s: %v", with, err)
+					plan.SetHint(r, advice.Say("get that Patroni to run first; this shows how: %s", advice.StatusAsRoot()))
+				}
+				return r
+			},
+		}.Build()))
+	}
+	return all
+}

@@ -1,0 +1,92 @@
+package procedure
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// giveUpCommand returns the Plan.GiveUp of a procedure that adds members on the named hosts, after it has
+// removed those on the dead ones. The command removes no voter that p has not added, and no entry that the
+// user has put into the inventory.
+func giveUpCommand(p plan.Procedure, v view.View, named, dead []string) string {
+	first := parseGiveUp(unfinishedRun(v).GiveUp) // the cluster does not show which members that run has added
+	if !IsResumed(p, v) || !first.IsCall() {
+		first = commandBackToNow(p, v, named)
+	}
+	if !first.IsCall() {
+		return ""
+	}
+	if !first.Calls(advice.TargetMigrate) {
+		return first.GiveUp()
+	}
+	others := without(voterHosts(v), named) // somebody may have added a voter by hand since
+	hosts := without(slices.Concat(votersAfter(first), others), dead)
+	return migrateTo(hosts).WithWaivers(GiveUpReason, first.WaiversOf...).GiveUp()
+}
+
+// commandBackToNow returns the command that leads back to the present voters and the present inventory.
+func commandBackToNow(p plan.Procedure, v view.View, named []string) advice.Command {
+	keepsEntries := slices.ContainsFunc(named, func(h string) bool { return isListedInAdvance(v, h) })
+	_, onlyAdds := p.(AddMember)
+	if !onlyAdds || len(named) > 1 {
+		if keepsEntries {
+			return migrateTo(voterHosts(v)).WithWaivers(GiveUpReason, safeguard.InventoryAgrees)
+		}
+		return migrateTo(voterHosts(v))
+	}
+	switch remove := advice.RemoveMember(named[0]); {
+	case hasRunningVoter(v, named[0]):
+		return advice.Command{}
+	case keepsEntries:
+		return remove.WithValue(advice.FlagInventory, "none")
+	default:
+		return remove
+	}
+}
+
+// isListedInAdvance reports whether the user has put a new member's host into the inventory.
+func isListedInAdvance(v view.View, h string) bool {
+	if !inInventory(v, h) || hasRunningVoter(v, h) {
+		return false
+	}
+	_, addedHere := v.Admin.Added[h]
+	return !addedHere || !hasMember(v, h)
+}
+
+// givenUpRun returns the unfinished run that a migration gives up, if the user had listed some of that run's hosts
+// in advance. The migration may itself be resumed.
+func (p Migrate) givenUpRun(v view.View) (view.UnfinishedRun, bool) {
+	run := unfinishedRun(v)
+	if IsResumed(p, v) && run.Previous != nil {
+		run = *run.Previous
+	}
+	back := parseGiveUp(run.GiveUp)
+	keepsItsVoters := len(without(votersAfter(back), p.Hosts)) == 0
+	return run, keepsItsVoters && slices.Contains(back.WaiversOf, safeguard.InventoryAgrees)
+}
+
+// undoOnly limits a relocation to what a run has done. It keeps the inventory entries that the run has not
+// written, and does not clear the hosts on which the run has added no member.
+func (r *Relocation) undoOnly(run view.UnfinishedRun) {
+	written := slices.Concat(run.Listed, run.Removed)
+	r.keptEntries = without(slices.Concat(r.Leaving, r.removedFirst(), r.leftovers), written)
+	r.leftovers = slices.DeleteFunc(r.leftovers, func(h string) bool {
+		return !slices.Contains(run.Added, h) && !slices.Contains(written, h)
+	})
+}
+
+func voterHosts(v view.View) (hosts []string) {
+	for _, m := range v.Voters() {
+		hosts = append(hosts, v.HostOf(m))
+	}
+	return hosts
+}
+
+// without returns the hosts that are not among the others.
+func without(hosts, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(others, h) })
+}

@@ -1,0 +1,154 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// PausePatroni keeps a PostgreSQL cluster from promoting a replica during a repair by hand. Unlike patronictl, it
+// needs no Patroni that reaches etcd. If etcd accepts no writes, it fences the instances that may lack rows instead.
+// StartCluster undoes both.
+type PausePatroni struct {
+	Scope string // Patroni's name of the cluster
+}
+
+// String implements Procedure.
+func (p PausePatroni) String() string { return "pausePatroni " + p.Scope }
+
+func (p PausePatroni) traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{PausesPatroni: true, LeavesPatroniPaused: true}
+}
+
+// Asks implements ScopeWidener.
+func (p PausePatroni) Asks(s *view.Scope) { StartCluster{}.Asks(s) }
+
+// Plan implements Procedure.
+func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
+	scopes, err := p.scopes(v)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	needs := []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), guard.ClusterIDAsRecorded()}
+	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: votersWithoutLeader(v)}
+	var returns []recovery.Return
+	for _, s := range scopes {
+		r := s.PauseOnRequest(v)
+		returns = append(returns, r)
+		if len(r.RunningUnfenced()) > 0 {
+			pl.Needs = append(slices.Clip(pl.Needs), step.CanFence(r))
+			pl.Reached = pl.Needs
+		}
+		if r.Precaution == recovery.Fence {
+			addStages(&pl, stageIfAny("check the fences", failForSilentRivals(v, r)...)...)
+		} else if recovery.AcceptsWrites(v) {
+			addStages(&pl, stage("wait for Patroni", waitForPause(v, s)))
+		}
+	}
+	var steps []plan.Step
+	for _, r := range returns {
+		if r.NeedsRoot() && r.Precaution != recovery.PauseFirst {
+			continue // see warnOfUnreadInstances
+		}
+		if r.Precaution == recovery.PauseFirst {
+			announceChoice(&pl, v, r.Paused)
+		}
+		announceFences(&pl, v, r)
+		steps = append(steps, step.BeforeRepair(v, r, plan.TargetOf(p))...)
+	}
+	pl.Stages = slices.Concat(precautionStage("keep Patroni from promoting a replica", steps), pl.Stages)
+	warnOfUnreadInstances(&pl, v)
+	notes := plan.NotesOf(pl)
+	if pl = step.UnlessDone(pl, v); pl.Empty() {
+		plan.Warn(&pl, v, notes...)
+	}
+	for _, r := range returns {
+		warnOfUnpausedPatronis(&pl, v, r.Paused)
+	}
+	plan.WarnOfFollowUp(&pl, v, adviseStartCluster("after your repair, have the primary chosen and Patroni resumed:"))
+	return pl, nil
+}
+
+// scopes returns the named scope, or all groups of a Citus cluster.
+func (p PausePatroni) scopes(v view.View) (named []recovery.Scope, err error) {
+	var known []string
+	for _, s := range recovery.ScopesInUse(v) {
+		known = append(known, s.Name())
+		if s.Name() == p.Scope || strings.HasPrefix(s.Name(), p.Scope+"/") {
+			named = append(named, s)
+		}
+	}
+	if len(named) > 0 {
+		return named, nil
+	}
+	return nil, plan.RefusalSpec{
+		Safeguard: safeguard.PatroniPaused,
+		Found:     fmt.Sprintf("no Patroni cluster %q was found; found: %s", p.Scope, textfmt.OrNone(strings.Join(known, ", "))),
+		Needed:    "the scope of a Patroni that uses the v3 API of this etcd",
+		Hint:      advice.Say("check the name; without a quorum, a dry run needs -sudo to find it"),
+	}.Build()
+}
+
+// failForSilentRivals returns a step that fails, if a silent host makes the scope unsafe. It is no safeguard of the
+// plan, because the other instances need their fences all the same.
+func failForSilentRivals(v view.View, r recovery.Return) []plan.Step {
+	check := step.NoSilentRival(r)
+	why := plan.UnwaivedError(check, check.Holds(v), v.WaivedSafeguards)
+	if why == nil {
+		return nil
+	}
+	return []plan.Step{{
+		ID:    plan.StepWaitPatroni,
+		Title: "fail, because a host of " + r.Name() + " does not answer and cannot be fenced",
+		Until: func(v view.View) error { return plan.FinalError{Err: plan.AsRefusal(v, check, why)} },
+	}}
+}
+
+func waitForPause(v view.View, planned recovery.Scope) plan.Step {
+	return plan.Reading(plan.Step{
+		ID:    plan.StepWaitPatroni,
+		Title: "wait until each Patroni that reaches etcd reports the pause",
+		Until: func(v view.View) error {
+			s, exists := recovery.LiveScope(v, planned.Prefix)
+			if !exists {
+				return recovery.ErrKeysUnread
+			}
+			for _, i := range s.Instances {
+				if i.Answers() && s.UsesEtcd(v, i) && !i.Status.Paused {
+					return fmt.Errorf("%s does not report the pause", i)
+				}
+			}
+			return nil
+		},
+		Patience: plan.Settling,
+		Longer:   planned.Timing(v).ReturnTime(),
+	}, fact.OtherHosts(planned.Hosts(v)...))
+}
+
+func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Paused) {
+	if live, _ := recovery.LiveScope(v, s.Prefix); live.IsPausedByUser() {
+		announce(pl, v, alreadyPausedWarning(s.Name()))
+	}
+	if !recovery.AcceptsWrites(v) {
+		announce(pl, v, advice.Notef("etcd cannot store a pause now, so instances of %s are fenced instead",
+			s.Name()).In(s.Name()))
+		return
+	}
+	for _, i := range s.Instances {
+		willReport := i.Answers() && s.UsesEtcd(v, i)
+		if !willReport && !i.Status.Paused {
+			announce(pl, v, advice.NoteOn(i.Host, "Patroni of %s is not waited for. "+
+				"It reads the pause when it reaches etcd", i))
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// refuseNoClusterToJoin refuses to add members when no member answers.
+func refuseNoClusterToJoin(v view.View) error {
+	return guard.RefuseNoCluster(v, advice.FirstOf(restartHint(v), advice.Say(movedClusterHint(v)), statusOrCreateHint()))
+}
+
+func refuseInvalidHost(h string, why error) error {
+	return plan.RefusalSpec{
+		Safeguard: safeguard.ValidHost, Host: h,
+		Found: why.Error(),
+		Hint:  advice.Say("write the host exactly as in the inventory"),
+	}.Build()
+}
+
+func refuseUnknownHost(h string, hint advice.Text) error {
+	return plan.RefusalSpec{
+		Safeguard: safeguard.KnownHost, Host: h,
+		Found: fmt.Sprintf("%s is not in the inventory and is not a member", h),
+		Hint:  hint,
+	}.Build()
+}
+
+func refuseExistingVoter(h string, m view.Member, hint advice.Text) error {
+	return plan.RefusalSpec{
+		Safeguard: safeguard.NoMemberYet, Host: h,
+		Found: fmt.Sprintf("the host is already a voter, member %s", view.ID(m.ID)),
+		Hint:  hint,
+	}.Build()
+}
+
+// checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
+// inventory does not have.
+func checkHosts(v view.View, names []string) error {
+	hint := "name hosts of the inventory, separated by commas: " + view.JoinHosts(view.MemberStates(v))
+	for i, h := range names {
+		if !inInventory(v, h) {
+			if slices.Contains(health.HostsToAdd(v), h) {
+				hint = "the cluster knows that host, so add " + h + " to the inventory"
+			}
+			return plan.RefusalSpec{
+				Safeguard: safeguard.KnownHost,
+				Found:     fmt.Sprintf("%q is not in group %s of the inventory", h, v.Wanted.Name),
+				Hint:      advice.Say(hint),
+			}.Build()
+		}
+		if slices.Contains(names[:i], h) {
+			return plan.RefusalSpec{
+				Safeguard: safeguard.ValidHosts, Host: h,
+				Found: fmt.Sprintf("%s is given twice", h),
+				Hint:  advice.Say(hint),
+			}.Build()
+		}
+	}
+	if len(names) == 0 {
+		return plan.RefusalSpec{Safeguard: safeguard.ValidHosts, Found: "no host is given", Hint: advice.Say(hint)}.Build()
+	}
+	return nil
+}
+
+// firstRefusal returns the refusal of the first safeguard that does not hold. It ignores waivers.
+func firstRefusal(v view.View, needs ...plan.Safeguard) error {
+	for _, s := range needs {
+		if err := s.Holds(v); err != nil {
+			return plan.AsRefusal(v, s, err)
+		}
+	}
+	return nil
+}

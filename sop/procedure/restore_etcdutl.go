@@ -1,0 +1,190 @@
+package procedure
+
+import (
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A member's data directory is restored from a snapshot by etcdutl, on the member's host.
+// If a host lacks it, the etcdutl next to the etcd_binary_from binary is installed there.
+// Failing that, the data is restored on the admin host: see plan.BuildData.
+
+// isMadeOnAdmin reports whether the data for a host is restored on the admin host. That
+// includes a host whose etcd is still to be installed, since its package may lack etcdutl.
+func (d memberData) isMadeOnAdmin(v view.View, h string) bool {
+	lacksEtcdutl := v.Admin.Utility == nil && plan.All(step.HasEtcdVersion(h), etcdutlFits(h))(v) != nil
+	return d.raisesRaftIndex || (lacksEtcdutl && canRestoreOnAdmin(v, h))
+}
+
+// canRestoreOnAdmin reports whether the admin host can make data that the etcd on a host starts from.
+func canRestoreOnAdmin(v view.View, h string) bool {
+	installed, known := version.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version)
+	canStartFromIt := installed.IsSupported() && installed.Has(version.HasEtcdutl)
+	if known && !canStartFromIt {
+		return false
+	}
+	return v.Admin.CanRestoreLocally
+}
+
+// etcdutlFits holds when a host has an etcdutl of the same minor version as its etcd, and that
+// etcdutl can bump the revision.
+func etcdutlFits(name string) plan.Condition {
+	return guard.OnHost(name, func(v view.View, facts host.Facts) error {
+		at := view.ToolPath(v, name, "etcdutl")
+		b := facts.Programs[at]
+		switch {
+		case b.Version == "":
+			return fmt.Errorf("there is no usable etcdutl at %s on %s%s", at, name, guard.ColonSuffix(b.Problem))
+		case view.MinorVersion(b.Version) != view.MinorVersion(facts.Etcd.Version):
+			return fmt.Errorf("etcdutl on %s is %s, and etcd is %s", name, b.Version,
+				textfmt.OrNone(facts.Etcd.Version))
+		case checkCanBumpRevision(b.Version) != nil:
+			return fmt.Errorf("etcdutl on %s: %w", name, checkCanBumpRevision(b.Version))
+		}
+		return nil
+	})
+}
+
+// checkCanBumpRevision returns an error if this version of etcdutl cannot bump the revision in a restore.
+func checkCanBumpRevision(release string) error {
+	if version.Etcd(release).Lacks(version.CanBumpRevision) {
+		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer",
+			release, version.CanBumpRevision.Since())
+	}
+	return nil
+}
+
+// installEtcdutl returns the step that installs etcdutl on a host that lacks it. There is no
+// step if the admin host has no etcdutl to install.
+func (d memberData) installEtcdutl(v view.View, h string, done plan.Condition) []plan.Step {
+	u := v.Admin.Utility
+	if u == nil {
+		return nil
+	}
+	a := host.PutProgram{From: u.Path, Path: view.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
+	return []plan.Step{step.OnHost(plan.StepInstallEtcdutl, "install etcdutl", h,
+		a, plan.AnyOf(done, etcdutlFits(h)), d.restorable(h))}
+}
+
+// restorable requires that the host has a suitable etcdutl, that one can be installed, or
+// that the admin host has the space to restore the data.
+func (d memberData) restorable(name string) plan.Safeguard {
+	return plan.Check(safeguard.Etcdutl, func(v view.View) error {
+		h, ok := v.Host(name)
+		if !ok || !h.Reachable() {
+			return nil // another safeguard reports this, and can be waived
+		}
+		installed := version.Etcd(h.Facts.Etcd.Version)
+		if installed.Lacks(version.HasEtcdutl) && step.HasEtcdVersion(name)(v) == nil {
+			return refuseRestoreWithoutEtcdutl(name, installed)
+		}
+		if d.isMadeOnAdmin(v, name) {
+			return d.roomOnAdmin(v, name)
+		}
+		why := etcdutlFits(name)(v)
+		u := v.Admin.Utility
+		switch {
+		case why == nil, u != nil && u.Problem == "":
+			return nil
+		case u != nil:
+			return plan.RefusalSpec{
+				Host:   name,
+				Found:  "etcdutl next to etcd_binary_from: " + u.Problem,
+				Needed: "an etcdutl binary to install on the host",
+				Hint:   advice.Say("put etcdutl from the same release next to the binary that etcd_binary_from names"),
+			}.Build()
+		case step.HasEtcdVersion(name)(v) != nil && v.Wanted.BinaryFrom == "":
+			return nil // the package may include it; it is checked again before use
+		}
+		return plan.RefusalSpec{
+			Host:   name,
+			Found:  why.Error(),
+			Needed: "an etcdutl of the same minor version as etcd",
+			Hint: advice.Say("install the package that contains etcdutl (etcd-client on Debian), " +
+				"or set etcd_binary_from to an etcd binary that has etcdutl next to it"),
+		}.Build()
+	})
+}
+
+func (d memberData) roomOnAdmin(v view.View, name string) error {
+	need := d.snapshot.Bytes + guard.WALPreallocation
+	if d.isSeeded || d.snapshot.Compressed || d.snapshot.NoChecksum { // a plain copy is made first
+		need += d.snapshot.Bytes
+	}
+	if free := v.Admin.StateFreeBytes; free > 0 && free < need {
+		if d.raisesRaftIndex {
+			return plan.RefusalSpec{
+				Found:  fmt.Sprintf("the admin host has only %s free to restore the data", textfmt.Bytes(free)),
+				Needed: textfmt.Bytes(need) + " in .etcdrill/",
+				Hint:   advice.Say("free disk space on the admin host"),
+			}.Build()
+		}
+		return plan.RefusalSpec{
+			Host: name,
+			Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to "+
+				"restore its data", textfmt.Bytes(free)),
+			Needed: textfmt.Bytes(need) + " in .etcdrill/",
+			Hint:   advice.Say("free disk space on the admin host, or install etcdutl on the host"),
+		}.Build()
+	}
+	return nil
+}
+
+// hasEtcdutl requires an installed etcdutl that matches etcd's version.
+func hasEtcdutl(name string) plan.Safeguard {
+	return plan.Check(safeguard.Etcdutl, guard.OnHost(name, func(v view.View, _ host.Facts) error {
+		return plan.RefusalSpec{
+			Host:   name,
+			Needed: "an etcdutl of the same minor version as etcd",
+			Hint:   advice.Say("install it on the host, then run the same command again"),
+		}.BuildFor(etcdutlFits(name)(v))
+	}))
+}
+
+// unpackNotes tells how the snapshot that is sent to the hosts is made of the backup.
+func (p Restore) unpackNotes() []advice.Note {
+	var commands []string
+	switch {
+	case p.Snapshot.Compressed:
+		commands = []string{shell.Sprintf("gzip -dc %s > NEW", p.File)}
+	case p.Snapshot.NoChecksum:
+		commands = []string{shell.Sprintf("cp %s NEW", p.File)}
+	default:
+		return nil
+	}
+	if p.Snapshot.NoChecksum {
+		commands = append(commands, "openssl dgst -sha256 -binary NEW >> NEW")
+	}
+	return []advice.Note{advice.Notef("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; "+
+		"by hand: %s", textfmt.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
+}
+
+// hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
+func (p Restore) hasChecksum() plan.Safeguard {
+	return plan.Waivable(plan.SafeguardSpec{
+		Name: safeguard.SnapshotChecksum,
+		Show: show.Shell(shell.Sprintf("etcdutl snapshot status %s", p.File)),
+		Holds: func(view.View) error {
+			return plan.RefusalSpec{
+				Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. "+
+					"Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys,
+					p.Snapshot.Revision),
+				Needed: "a snapshot with its checksum",
+				Hint: advice.Say("if a member still has its whole data directory, prefer: %s; "+
+					"to restore this copy: -waive=",
+					advice.Snapshot().With(advice.FlagSurvivors)).Add(safeguard.SnapshotChecksum),
+			}.Build()
+		},
+	}.Build())
+}

@@ -1,0 +1,98 @@
+package procedure
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// clusterServes returns the safeguards that one cluster, the recorded one, serves requests, followed
+// by more. Unlike guard.ServingSafeguards, they allow pending members and alarms.
+func clusterServes(more ...plan.Safeguard) []plan.Safeguard {
+	return append([]plan.Safeguard{
+		guard.InventoryValid(),
+		guard.NotManagedByKubeadm(),
+		guard.CredentialsValid(),
+		guard.QuorumHolds(),
+		guard.OneCluster(),
+		guard.ClusterIDAsRecorded(),
+		guard.SameMemberList(),
+	}, more...)
+}
+
+// votersAgree returns the safeguards that a quorum has one cluster ID and one member list, followed by more.
+func votersAgree(more ...plan.Safeguard) []plan.Safeguard {
+	return append([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList()}, more...)
+}
+
+// allMembersReachable returns the safeguards that every voter answers and that every member's host
+// is reachable.
+func allMembersReachable() []plan.Safeguard {
+	return []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()}
+}
+
+// memberHostsReachable checks that every member's host is reachable.
+func memberHostsReachable() plan.Safeguard {
+	return plan.Check(safeguard.Reachable, func(v view.View) error {
+		for _, m := range v.Members {
+			h := v.HostOf(m)
+			if isReachable(v, h) {
+				continue
+			}
+			found, remedy := step.WhyUnreachable(v, h)
+			return plan.RefusalSpec{
+				Host:   h,
+				Found:  found,
+				Needed: "SSH access to every member's host",
+				Hint:   advice.Say(remedy),
+			}.Build()
+		}
+		return nil
+	})
+}
+
+// rewordRefusal returns s with a function that changes the text of its refusal.
+func rewordRefusal(s plan.Safeguard, reword func(view.View, *plan.Refusal)) plan.Safeguard {
+	holds := s.Holds
+	s.Holds = func(v view.View) error {
+		err := holds(v)
+		if r, refused := errors.AsType[*plan.Refusal](err); refused {
+			reword(v, r)
+		}
+		return err
+	}
+	return s
+}
+
+// replaceSafeguards returns a copy of needs in which each safeguard in others replaces those with the
+// same name.
+func replaceSafeguards(needs []plan.Safeguard, others ...plan.Safeguard) []plan.Safeguard {
+	needs = slices.Clone(needs)
+	for i, s := range needs {
+		for _, o := range others {
+			if s.Name == o.Name {
+				needs[i] = o
+			}
+		}
+	}
+	return needs
+}
+
+// replaceStepSafeguards applies replaceSafeguards to the safeguards of each step.
+func replaceStepSafeguards(steps []plan.Step, others ...plan.Safeguard) []plan.Step {
+	for i := range steps {
+		steps[i].Needs = replaceSafeguards(steps[i].Needs, others...)
+	}
+	return steps
+}
+
+// withoutSafeguard removes the safeguards with a name from needs.
+func withoutSafeguard(needs []plan.Safeguard, name string) []plan.Safeguard {
+	return slices.DeleteFunc(needs, func(s plan.Safeguard) bool { return s.Name == name })
+}

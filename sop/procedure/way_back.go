@@ -1,0 +1,185 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// GiveUpReason is the reason for the waivers that a way back needs.
+const GiveUpReason = "rollback"
+
+// A WayBack leads from an unfinished run to the members, the inventory and the endpoint lists that it
+// began with. It is zero if the procedure changes none of them.
+type WayBack struct {
+	Command advice.Command // no call if there is none
+	Lost    []string       // what Command does not bring back
+}
+
+// WayBackOf returns the way back from v, for a run that began with one plan and has another left.
+func WayBackOf(p plan.Procedure, began, remaining plan.Plan, v view.View) WayBack {
+	if TraitsOf(p).StopsCluster || TraitsOf(p).LeavesPatroniPaused {
+		return WayBack{Command: advice.Run(advice.TargetStartCluster)}
+	}
+	if began.NoCluster && began.Consent != nil {
+		return wayBackFromTeardown(p, remaining, v)
+	}
+	back := WayBack{Command: commandBack(p, began, remaining, v)}
+	if isImpossibleDowngrade(v, back.Command) {
+		return WayBack{Lost: []string{"etcd " + back.Command.Operand() + ": no member runs it any more"}}
+	}
+	back.Lost = append(lostMembers(p, back.Command, began, v), lostSettings(p, back.Command)...)
+	return back
+}
+
+// IsResumed reports whether an earlier run of the same command has made changes, and has not finished.
+func IsResumed(p plan.Procedure, v view.View) bool { return unfinishedRun(v).Procedure == p.String() }
+
+// AfterRun returns v as the next run will see it. A View has the journals from before its own run.
+func AfterRun(p plan.Procedure, began plan.Plan, v view.View) view.View {
+	if !IsResumed(p, v) {
+		v.Admin.UnfinishedRun = view.UnfinishedRun{Procedure: p.String(), GiveUp: began.GiveUp}
+	}
+	return v
+}
+
+func unfinishedRun(v view.View) view.UnfinishedRun { return v.Admin.UnfinishedRun }
+
+// firstGiveUp returns the Plan.GiveUp of the run that p resumes, or else fromNow. The cluster does not
+// show which of its members such a run has added.
+func firstGiveUp(p plan.Procedure, v view.View, fromNow string) string {
+	if first := unfinishedRun(v).GiveUp; IsResumed(p, v) && first != "" {
+		return first
+	}
+	return fromNow
+}
+
+func parseGiveUp(text string) advice.Command { return advice.ParseCall(strings.Fields(text)) }
+
+// votersAfter returns the hosts that have a voter once a call of migrate or addMember has run.
+func votersAfter(call advice.Command) []string {
+	if !call.Calls(advice.TargetMigrate, advice.TargetAddMember) {
+		return nil
+	}
+	return strings.Split(call.Operand(), ",")
+}
+
+func migrateTo(hosts []string) advice.Command {
+	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
+	return advice.Run(advice.TargetMigrate, strings.Join(hosts, ","))
+}
+
+func commandBack(p plan.Procedure, began, remaining plan.Plan, v view.View) advice.Command {
+	if removal, ok := plan.ProcedureAs[RemoveMember](p); ok && v.Exists() {
+		return parseGiveUp(newHostRemoval(v, removal.Host).rollbackCommand(v))
+	}
+	first := parseGiveUp(began.GiveUp)
+	namesTheStart := first.Calls(advice.TargetMigrate, advice.TargetRemoveMember, advice.TargetUpgrade)
+	switch {
+	case first.Calls(advice.TargetMigrate) && hasDeadVoterLeft(first, began, v):
+		return advice.ReloadConfig()
+	case namesTheStart || remaining.Empty():
+		return first
+	}
+	return parseGiveUp(remaining.GiveUp)
+}
+
+// hasDeadVoterLeft reports whether a relocation has not got past the removal of its dead voters. It has
+// then added nothing, and the way back must not remove them either.
+func hasDeadVoterLeft(back advice.Command, began plan.Plan, v view.View) bool {
+	return slices.ContainsFunc(removalsOf(began), func(e plan.Expel) bool {
+		m, listed := v.ByID(e.ID)
+		return listed && !m.Learner && !slices.Contains(votersAfter(back), e.Host)
+	})
+}
+
+func removalsOf(pl plan.Plan) (all []plan.Expel) {
+	for _, s := range pl.Steps() {
+		if e, ok := s.Act.(plan.Expel); ok {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// lostMembers describes the members that a call does not bring back as they were.
+func lostMembers(p plan.Procedure, back advice.Command, began plan.Plan, v view.View) (lost []string) {
+	if !v.Exists() {
+		return nil
+	}
+	var gone, pending, addedAgain []string
+	if IsResumed(p, v) {
+		gone = slices.Clone(unfinishedRun(v).Removed)
+	}
+	for _, e := range removalsOf(began) {
+		gone = textfmt.AppendNew(gone, e.Host)
+	}
+	gone = slices.DeleteFunc(gone, func(h string) bool {
+		_, listed := MemberToRemove(v, h)
+		return listed || slices.Contains(votersAfter(back), h)
+	})
+	for _, h := range votersAfter(back) {
+		switch {
+		case !hasMember(v, h):
+			addedAgain = append(addedAgain, h)
+		case !hasRunningVoter(v, h):
+			pending = append(pending, h)
+		}
+	}
+	describe := func(format string, hosts []string) {
+		if len(hosts) > 0 {
+			lost = append(lost, fmt.Sprintf(format, strings.Join(hosts, ", ")))
+		}
+	}
+	describe("the removed member on %s", gone)
+	describe("the pending state of the member on %s, which becomes a voter", pending)
+	describe("the member ID of %s, which joins as a new voter", addedAgain)
+	describe("the host variables of %s, which gets a new entry in the inventory",
+		slices.DeleteFunc(addedAgain, func(h string) bool { return inInventory(v, h) }))
+	return lost
+}
+
+// lostSettings describes the changes to files that no command takes back.
+func lostSettings(p plan.Procedure, back advice.Command) []string {
+	reload, reloads := plan.ProcedureAs[ReloadConfig](p)
+	_, installsEnv := plan.ProcedureAs[InstallClientEnv](p)
+	rotation, rotates := plan.ProcedureAs[RotateAuthority](p)
+	switch {
+	case rotates && !back.IsCall() && (rotation.Stride == view.Sign || rotation.Stride == view.Retire):
+		return []string{"the old CA as the signing CA: that takes a rotation in the other direction, " +
+			"which docs/tasks/certificates.md describes"}
+	case reloads && reload.Settings:
+		return []string{"the former settings, unless you put them in the inventory and run the same command"}
+	case reloads || installsEnv:
+		return []string{"the outdated endpoint lists that are already corrected"}
+	}
+	return nil
+}
+
+// wayBackFromTeardown is for a run that began by taking a cluster down. That cluster can be started
+// again for as long as every member has its configuration and its data.
+func wayBackFromTeardown(p plan.Procedure, remaining plan.Plan, v view.View) WayBack {
+	_, destroys := plan.ProcedureAs[DestroyCluster](p)
+	_, rebuilds := plan.ProcedureAs[CreateCluster](p)
+	_, restores := plan.ProcedureAs[Restore](p)
+	hosts := guard.ReachableHostNames(v)
+	isTouched := func(h string) bool {
+		hasConf := view.HostOrZero(v, h).Facts.Files[view.LayoutOn(v, h).Conf].Exists
+		return !hasConf || !hasClusterData(v, h)
+	}
+	isIntact := remaining.Consent != nil && len(hosts) > 0 && !slices.ContainsFunc(hosts, isTouched)
+	switch {
+	case !destroys && !rebuilds && !restores:
+		return WayBack{Lost: []string{"the files that are already deleted"}}
+	case isIntact:
+		return WayBack{Command: advice.Run(advice.TargetStartMember, strings.Join(hosts, ","))}
+	}
+	const lost = "the former cluster. Data that was set aside stays in .removed-TIME in each data directory"
+	return WayBack{Command: parseGiveUp(remaining.GiveUp), Lost: []string{lost}}
+}

@@ -1,0 +1,149 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A client may be rejected for several reasons. A restart after the repair of only one would end a process that
+// still works with its earlier files, so a finding has them all, and a restart waits until it can help.
+
+// reasons returns a probe for each reason for which the members reject a client.
+func (r clientResults) reasons() (all clientResults) {
+	for _, p := range r.with(probe.Rejected) {
+		earlier := all
+		for _, failure := range p.Failures() {
+			p.Stage, p.Reason, p.Link = failure.Stage, failure.Reason, failure.Link
+			if !slices.ContainsFunc(earlier, func(known view.ClientProbe) bool { return known.Stage == p.Stage }) {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}
+
+// A clientRepair is what the reasons for the rejection of one client require together.
+type clientRepair struct {
+	needsRestart  bool
+	hasCertAdvice bool
+	// needsOpenConnections is set if the client works only until a member is restarted.
+	needsOpenConnections bool
+	addsMembersCA        []advice.Command // to the client's CA file
+	untrustedCA          *foreignCA       // nil unless the members could trust it
+}
+
+// explainRejection gives a finding the cause and the advice for each reason.
+func (s siteClients) explainRejection(f *advice.Finding, reasons clientResults) clientRepair {
+	first := reasons[0]
+	r := rejection{site: s, client: s.withFile(first.Host, first.File), probe: first, finding: f, repair: &clientRepair{}}
+	request := "The request"
+	if first.ByPatronictl {
+		request = "The request of Patroni's own client"
+	}
+	causes := []string{request + " fails at " + string(first.Stage) + ": " + r.advise() + "."}
+	for _, p := range reasons[1:] {
+		next := r
+		next.probe = p
+		next.finding = &advice.Finding{}
+		causes = append(causes, "It also fails at "+string(p.Stage)+": "+next.advise()+".")
+		if !isAboutLogin(p) { // the next status has the choices for that
+			appendAdvice(f, *next.finding)
+		}
+	}
+	f.Cause = advice.KnownCause(strings.Join(causes, " "))
+	r.repair.needsOpenConnections = first.KeyDenied
+	isInUse := view.RunsClient(r.client.host, r.client.Client) || !first.Idle
+	awaitsMembers := r.repair.untrustedCA != nil && !canIssueCertificates(s.view)
+	if r.repair.needsRestart && isInUse && !awaitsMembers {
+		s.restartOf(r.client).follow(f)
+	}
+	return *r.repair
+}
+
+// appendAdvice leaves out commands that depend on a condition.
+func appendAdvice(f *advice.Finding, next advice.Finding) {
+	if f.Condition() == "" && next.Condition() == "" {
+		f.Advise(advice.Do(slices.Concat(f.Commands(), next.Commands())...).Afterwards())
+	}
+	f.AddText(next.Instructions())
+	f.AddChoices(next.Choices()...)
+}
+
+func isAboutLogin(p view.ClientProbe) bool {
+	return p.Stage == probe.StageLogin || p.Stage == probe.StagePermission
+}
+
+// restartMustWait reports whether a client might still be rejected after the advised repair, or might stop
+// working if that repair is left out or goes wrong. The next status then tries its files again.
+func (s siteClients) restartMustWait(c siteClient) bool {
+	if !c.results.isLockedOut(s.view) {
+		return false
+	}
+	reasons := c.results.reasons()
+	if len(reasons) == 0 {
+		return false
+	}
+	followsHandshake := func(p view.ClientProbe) bool { return p.Link == probe.LinkWorks }
+	if slices.ContainsFunc(reasons[1:], followsHandshake) {
+		return true
+	}
+	if c.Kind != clients.VIPManager || !view.RunsClient(c.host, c.Client) || isAboutLogin(reasons[0]) {
+		return false
+	}
+	changed, _ := c.changedFile()
+	holdsVIP := view.HasAddress(s.view, c.host.Name, step.VIPOf(s.view, c.host.Name))
+	return holdsVIP || changed != ""
+}
+
+// unloadedTLSFile describes the TLS files of a running vip-manager, if one has changed since its start.
+// Patroni reads those files for each connection.
+func (c siteClient) unloadedTLSFile() probe.TLSFiles {
+	unit := c.host.Facts.Units[c.Unit]
+	if c.Kind != clients.VIPManager || !unit.Runs() || unit.Since.IsZero() {
+		return probe.TLSFiles{}
+	}
+	for _, p := range c.results {
+		if p.Files.ChangedAt.After(unit.Since) {
+			return p.Files
+		}
+	}
+	return probe.TLSFiles{}
+}
+
+// unloadedTLSFiles finds the vip-managers that work with earlier TLS files, and would work with the present ones.
+// It leaves out those that have a failure.
+func unloadedTLSFiles(v view.View, failures []advice.Finding) (all []advice.Finding) {
+	site := sync.OnceValue(func() siteClients { return clientsOf(v) })
+	for _, r := range probesByClient(v) {
+		h := view.HostOrZero(v, r[0].Host)
+		c := siteClient{Client: plan.ClientReading(h, r[0].File), host: h, results: r}
+		file := c.unloadedTLSFile().Newest
+		if file == "" || len(r.with(probe.Accepted)) < len(r) {
+			continue
+		}
+		pg, _ := v.Wanted.PostgresOn(h.Name)
+		isItsFailure := func(f advice.Finding) bool { return f.Host == h.Name && f.Client.File == c.Path }
+		if slices.ContainsFunc(failures, isItsFailure) || step.VIPHealthy(h.Name, pg.Cluster)(v) != nil {
+			continue
+		}
+		f := advice.Finding{
+			Host:     h.Name,
+			Severity: advice.SeverityInfo,
+			Cause: advice.KnownCause("vip-manager reads its TLS files only at its start, " +
+				"which takes the VIP down for a moment."),
+			Client:  c.subject(),
+			Message: r[0].Client() + " has not loaded the present " + file + ", with which the members accept it",
+		}
+		site().restartOf(c).follow(&f)
+		all = append(all, f)
+	}
+	return all
+}

@@ -1,0 +1,83 @@
+package target
+
+import (
+	"context"
+
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+)
+
+func inspectTargets() []Declaration {
+	return []Declaration{{
+		Name: "clientEnv", Summary: `prints the environment for etcdctl, for eval "$(...)"`,
+		About: "The environment includes the login, if authentication is enabled.",
+		Flags: procedureFlags(
+			boolean("install").about("write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this").
+				more("It goes to the members and the infra hosts, with `etcd.pass` if authentication is enabled"),
+			boolean("check").about("put, get and delete a test key through every voter"),
+		),
+		Examples: []string{
+			`eval "$(etcdrill clientEnv)"`,
+			"etcdrill clientEnv -check # test a write through every voter",
+		},
+		See: "tasks/reload-clients.md",
+		Build: func(context.Context, Builder) (plan.Procedure, error) {
+			return procedure.InstallClientEnv{}, nil
+		},
+	}, {
+		Name: "alarm:list", Summary: "lists alarms, their causes, and what to do",
+		About:    "It changes nothing.",
+		Flags:    []Flag{tunnel(), oneLineOfJSON()},
+		Examples: []string{"etcdrill alarm:list"},
+		See:      "tasks/free-space.md", Site: true,
+	}, {
+		Name: "status", Summary: "shows the members, diagnoses failures, and prints the commands that repair them",
+		About: "It shows roles, lag, versions and alarms. It changes nothing, and uses sudo only with `-sudo`.",
+		Flags: []Flag{
+			tunnel(),
+			oneLineOfJSON(),
+			boolean("check").about("exit with status 1 if anything needs action"),
+			boolean("sudo").about("also read what only root can read: data directories, certificates and logs"),
+			askBecomePass(),
+			boolean("rehearse").about("run the whole remedy on a twin of the cluster in a lab, and report what is " +
+				"kept and lost; implies -sudo").addedIn(3),
+			boolean("verbose").about("also list each file that only root can read, and keep raw gRPC errors").addedIn(4),
+			rehearsalLab(),
+		},
+		Examples: []string{
+			"etcdrill status",
+			"etcdrill status -check -json # for monitoring",
+			"etcdrill status -sudo # to find out why a member is down",
+		},
+		See: "operating/troubleshooting.md", Site: true,
+	}, {
+		Name:     "inventory:check",
+		Summary:  "prints the members, clients and variables of the inventory with their origin, and contacts no host",
+		About:    "It gives the file and line of each value, and lists all errors and warnings.",
+		Flags:    []Flag{oneLineOfJSON()},
+		Examples: []string{"INVENTORY=~/pigsty/pigsty.yml etcdrill inventory:check"},
+		See:      "operating/inventory.md", Alone: true,
+	}, {
+		Name: "inventory:init", Summary: "prints an inventory for the cluster that a host belongs to",
+		About: "It needs no inventory and changes nothing. If the cluster uses TLS, it also says where the CA and a " +
+			"client certificate are, and how to fetch them.",
+		Args: []Arg{{"HOST", "SSH destination of one member, as HOST or USER@HOST"}},
+		Flags: []Flag{
+			tunnel(),
+			text("unit").about("systemd unit of the member, if the host has members of several clusters"),
+			boolean("sudo").about("read the hosts as root; true by default"),
+			askBecomePass(),
+		},
+		Examples: []string{"etcdrill inventory:init dba@10.10.10.10"},
+		See:      "operating/inventory.md", Site: true,
+	}, {
+		Name: "sudoers", Summary: "prints the sudo rules that hosts need, for /etc/sudoers.d",
+		About: "There is one rule for each user that logs in to hosts. The rule is equivalent to root access, and " +
+			"the file says so.",
+		Flags: []Flag{
+			text("user").about("login for hosts that have none in the inventory; by default your own"),
+		},
+		Examples: []string{"etcdrill sudoers -user=dba"},
+		See:      "operating/hosts.md", Alone: true,
+	}}
+}

@@ -1,0 +1,121 @@
+package target
+
+import (
+	"context"
+
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+)
+
+func recoveryTargets() []Declaration {
+	return []Declaration{{
+		Name: "snapshot", Summary: "saves a backup of the key space to a file and verifies it",
+		About: "It reads from an up-to-date follower, checks the SHA-256 sum and every page, and writes a record beside the file.",
+		Args:  []Arg{{"FILE", "file to write; it must not exist"}},
+		Flags: procedureFlags(
+			boolean("survivors").about("without a quorum: copy the data of the most advanced member").
+				more("This reads data directories as root, even with `-plan`"),
+			text("from").about("save the data on one host. HOST saves its member's data, whether it runs or not. "+
+				"HOST:PATH saves one database file").addedIn(3),
+		),
+		Examples: []string{
+			"etcdrill snapshot backup.db",
+			"etcdrill snapshot rescued.db -survivors # the quorum is lost",
+		},
+		See:    "tasks/backup-restore.md",
+		Access: snapshotAccess,
+		Build:  buildSnapshot,
+	}, {
+		Name: "restore", Summary: "builds a new cluster on the inventory's hosts from a snapshot",
+		Discards: true,
+		About: "The old members are stopped, and their data is set aside. A copy of `member/snap/db` has no " +
+			"checksum, so it needs `-waive=snapshot-checksum`.",
+		Args: []Arg{{"FILE", "a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either " +
+			"may be compressed with gzip"}},
+		Flags:    append(procedureFlags(boolean("again").about("restore a snapshot that was restored here before")), confirm()),
+		Examples: []string{"etcdrill restore backup.db -plan", "etcdrill restore backup.db"},
+		See:      "tasks/backup-restore.md",
+		Build:    buildRestore,
+	}, {
+		Name: "startMember", Summary: "starts stopped members with the data that they have; it needs no quorum",
+		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
+		Flags:    repairFlags(),
+		Examples: []string{"etcdrill startMember 10.10.10.11,10.10.10.12"},
+		See:      "operating/troubleshooting.md",
+		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
+			return procedure.StartMember{Hosts: b.hosts()}, nil
+		},
+	}, {
+		Name: "stopMember", Summary: "stops members, unless the cluster would lose its quorum",
+		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
+		Flags:    repairFlags(),
+		Examples: []string{"etcdrill stopMember 10.10.10.12"},
+		See:      "operating/troubleshooting.md",
+		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
+			return procedure.StopMember{Hosts: b.hosts()}, nil
+		},
+	}, {
+		Name:    "repairMember",
+		Summary: "corrects the URLs, configuration file and TLS files of members, and restarts them",
+		About: "A member is restarted only if that is necessary. If its host has a new address, the clients' " +
+			"endpoint lists are updated too, and two other members may be restarted so that Patroni learns it.",
+		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
+		Flags:    repairFlags(),
+		Examples: []string{"etcdrill repairMember 10.10.10.12 -plan", "etcdrill repairMember 10.10.10.12"},
+		See:      "operating/troubleshooting.md",
+		Build:    buildRepairMember,
+	}, {
+		Name:     "forgetHost",
+		Summary:  "takes lost hosts out of the inventory of a cluster without a quorum, before a restore",
+		Discards: true,
+		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
+		Flags:    repairFlags(),
+		Examples: []string{"etcdrill forgetHost 10.10.10.11,10.10.10.12"},
+		See:      "operating/troubleshooting.md",
+		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
+			return procedure.ForgetHost{Hosts: b.hosts()}, nil
+		},
+	}}
+}
+
+func snapshotAccess(given targetinfo.Flags) targetinfo.Access {
+	if given.Bool("survivors") || given.Text("from") != "" {
+		return targetinfo.ReadsData
+	}
+	return targetinfo.ReadsHosts
+}
+
+func buildSnapshot(_ context.Context, b Builder) (plan.Procedure, error) {
+	p := procedure.Snapshot{File: b.arg(0), Survivors: b.Bool("survivors"), From: b.Text("from")}
+	p.Since = b.since(p) // an interrupted run may have completed the file
+	return p, nil
+}
+
+func buildRestore(_ context.Context, b Builder) (plan.Procedure, error) {
+	token, err := config.NewRestoreToken(b.Began, b.Random)
+	if err != nil {
+		return nil, err
+	}
+	p := procedure.Restore{File: b.arg(0), Again: b.Bool("again"), Token: token, Stamp: b.stamp()}
+	p.Since = b.since(p)
+	return p, nil
+}
+
+// repairFlags are those of a procedure for broken hosts, which could not be rehearsed at first.
+func repairFlags() []Flag {
+	flags := procedureFlags()
+	for i, f := range flags {
+		if f.Name == "rehearse" || f.Name == "fault" {
+			flags[i] = f.addedIn(3)
+		}
+	}
+	return flags
+}
+
+func buildRepairMember(_ context.Context, b Builder) (plan.Procedure, error) {
+	p := procedure.RepairMember{Hosts: b.hosts()}
+	p.Since = b.since(p)
+	return p, nil
+}

@@ -1,0 +1,59 @@
+package view
+
+import "go.etcd.io/etcd/api/v3/authpb"
+
+// RootName is etcd's name for the user and the role that have all permissions.
+const RootName = "root"
+
+// An AuthState holds etcd's users and roles.
+type AuthState struct {
+	On    bool
+	Users map[string][]string             // roles by user
+	Roles map[string][]*authpb.Permission // permissions by role
+	// Logins has the result of each client login that was tested; empty means success.
+	Logins map[string]string
+}
+
+// ReportedAuth returns the users and roles that an available voter reported. It returns nil if they
+// were not requested or no voter reported them.
+func ReportedAuth(v View) *AuthState {
+	for _, l := range v.Looks {
+		if l.Auth != nil {
+			return l.Auth
+		}
+	}
+	return nil
+}
+
+// AuthStatus says whether a cluster has authentication enabled.
+type AuthStatus struct {
+	Enabled, Known bool
+	Users          []string // sorted, as they were last listed
+}
+
+// AuthEnabled reports whether authentication is enabled. Without a quorum that may not be
+// known.
+func AuthEnabled(v View) (on, known bool) {
+	if a := ReportedAuth(v); a != nil {
+		return a.On, true
+	}
+	return v.ObservedAuth.Enabled, v.ObservedAuth.Known
+}
+
+// A new cluster starts without authentication and without users. So that this does not
+// go unnoticed, the admin host records the users of a cluster that is taken down, until
+// authentication is enabled again.
+
+// LostAuth is what is known of a cluster that had authentication enabled.
+type LostAuth struct {
+	Users []string // sorted; empty if they could not be listed
+	Path  string   // of the record; empty if nothing is recorded yet
+}
+
+// RootPassword is root's password, or "" if it is not known.
+func RootPassword(v View) string {
+	if v.Admin.User == RootName && v.Admin.Password != "" {
+		return v.Admin.Password
+	}
+	return v.Wanted.RootPassword
+}
