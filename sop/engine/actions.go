@@ -138,7 +138,7 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 	if traits.IsOpaque {
 		timeout += s.Longer
 	}
-	own, done := r.actionContext(ctx, cmp.Or(plan.TrackerOf(s).Timeout, timeout))
+	own, done := r.actionContext(ctx, cmp.Or(s.Tracker().Timeout, timeout))
 	if traits.ReadOnly {
 		done()
 		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be interrupted

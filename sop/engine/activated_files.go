@@ -76,7 +76,7 @@ func ownEditsOf(pl plan.Plan, v view.View) map[string]ownEdits {
 		case plan.Install:
 			own.installsMember = own.installsMember || a.File == view.Conf
 		case plan.On:
-			own.replacesSettings = own.replacesSettings || slices.Contains(changed, view.LayoutOn(v, t.Host).Conf)
+			own.replacesSettings = own.replacesSettings || slices.Contains(changed, v.LayoutOn(t.Host).Conf)
 		}
 		all[t.Host] = own
 	}
@@ -85,7 +85,7 @@ func ownEditsOf(pl plan.Plan, v view.View) map[string]ownEdits {
 
 // memberActivation has the settings of a member's next start, its unit, its CA files and its version.
 func memberActivation(v view.View, name string, own ownEdits) (a plan.Activation) {
-	in, facts := view.InstallationOn(v, name), view.HostOrZero(v, name).Facts
+	in, facts := view.InstallationOn(v, name), v.HostOrZero(name).Facts
 	a.NeedsRoot = settingsNeedRoot(v, name)
 	if !own.replacesSettings {
 		a.Values = describeSettings(in.Next.Values, own.settings)
@@ -137,7 +137,7 @@ func describeSettings(values settings.Values, edited []string) (all []string) {
 }
 
 func clientActivation(v view.View, name string, kind clients.Kind) (a plan.Activation) {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, c := range h.FoundClients {
 		if c.Kind == kind {
 			a.Values = append(a.Values, c.ForeignSettings(h.Facts)...)

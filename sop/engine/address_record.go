@@ -27,7 +27,7 @@ func recordAddressChanges(state statedir.Dir, p plan.Procedure, v view.View) err
 			}
 		}
 	}
-	for _, former := range view.FormerHosts(v) {
+	for _, former := range v.FormerHosts() {
 		if view.CurrentHost(v, former.Name) == former.Name {
 			continue
 		}
@@ -42,14 +42,14 @@ func recordAddressChanges(state statedir.Dir, p plan.Procedure, v view.View) err
 // such an address may mean another cluster.
 func completeAddressChanges(state statedir.Dir, v view.View) error {
 	recorded := state.ReadAddressChanges()
-	if len(recorded) == 0 || !view.AllMembersServe(v) || hasUnfinishedUpdates(v) {
+	if len(recorded) == 0 || !v.AllMembersServe() || hasUnfinishedUpdates(v) {
 		return nil
 	}
 	for i, c := range recorded {
 		recorded[i].Completed = cmp.Or(c.Completed, v.Taken.UTC())
 	}
 	isInUseAgain := func(c view.AddressChange) bool {
-		return slices.ContainsFunc(v.Members, func(m view.Member) bool { return view.HasAddress(v, v.HostOf(m), c.Old) })
+		return slices.ContainsFunc(v.Members, func(m view.Member) bool { return v.HasAddress(v.HostOf(m), c.Old) })
 	}
 	return state.WriteAddressChanges(slices.DeleteFunc(recorded, isInUseAgain))
 }

@@ -23,7 +23,7 @@ func withoutBlindStops(pl plan.Plan, v view.View) plan.Plan {
 	endsRunningMember := func(s plan.Step) bool {
 		return plan.StopsOrRestartsEtcd(v, s.Act) && view.MemberStateOn(v, s.Host).Unit.Active == "active"
 	}
-	if !slices.ContainsFunc(plan.PendingSteps(pl, v), endsRunningMember) {
+	if !slices.ContainsFunc(pl.PendingSteps(v), endsRunningMember) {
 		return pl
 	}
 	refusal := plan.RefusalSpec{
@@ -41,7 +41,7 @@ func whyAdminTLSFails(v view.View) string {
 		return problem
 	}
 	hasOwnCA := len(v.Admin.Signer) > 0
-	if hasOwnCA && !v.Exists() && view.HasForeignSigningCA(v) {
+	if hasOwnCA && !v.Exists() && v.HasForeignSigningCA() {
 		return "they do not trust the signing CA in files/pki"
 	}
 	return ""

@@ -39,10 +39,10 @@ func interruptedBy(v view.View, a plan.Act) (all []recovery.Instance) {
 	if len(units) == 0 {
 		return nil
 	}
-	h := view.HostOrZero(v, plan.HostOfAct(a))
-	for _, config := range view.PatroniInstances(h) {
-		isStopped := config.Unit != "" && slices.Contains(units, config.Unit) && view.RunsClient(h, config.Client)
-		if isStopped && view.InstanceState(v, h, config).EndsByItself() {
+	h := v.HostOrZero(plan.HostOfAct(a))
+	for _, config := range h.PatroniInstances() {
+		isStopped := config.Unit != "" && slices.Contains(units, config.Unit) && h.RunsClient(config.Client)
+		if isStopped && v.InstanceState(h, config).EndsByItself() {
 			all = append(all, recovery.ReadInstance(v, h, config))
 		}
 	}
@@ -68,7 +68,7 @@ func stopDestroysNothing(a plan.Act) plan.Safeguard {
 
 // withBusyPatronis checks all actions of a plan before the first.
 func withBusyPatronis(pl plan.Plan, v view.View) plan.Plan {
-	for _, s := range plan.PendingSteps(pl, v) {
+	for _, s := range pl.PendingSteps(v) {
 		for _, i := range interruptedBy(v, s.Act) {
 			if i.State().LostByStop() != "" {
 				pl.Needs = append(slices.Clip(pl.Needs), stopDestroysNothing(s.Act))

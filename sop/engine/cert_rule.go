@@ -83,7 +83,7 @@ func (c *certRule) checkPair(ctx context.Context, v view.View, r guard.CertRepla
 	p := r.Pair
 	cert, replacesCert := c.nextCert(v, p)
 	key, replacesKey := c.unsent[p.Key]
-	isInUse := r.IsClient || view.HasOwnTLSFiles(v, p.Host)
+	isInUse := r.IsClient || v.HasOwnTLSFiles(p.Host)
 	if !replacesCert && !isInUse {
 		return v, nil // a key without a certificate, for a member that does not exist yet
 	}
@@ -167,7 +167,7 @@ func pairsWithFile(v view.View, name, path string) (all []guard.CertReplacement)
 	for _, p := range view.PlannedPairs(v, name) {
 		all = append(all, guard.CertReplacement{Pair: p})
 	}
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, file := range plan.ClientTLSConfigs(h) {
 		client, _ := plan.ClientTLSOf(h, file)
 		isListed := slices.ContainsFunc(all, func(r guard.CertReplacement) bool { return r.Pair.Cert == client.Cert })
@@ -183,7 +183,7 @@ func pairsWithFile(v view.View, name, path string) (all []guard.CertReplacement)
 
 // isSameFile reports whether a path is a file on a host, or what that file is known to link to.
 func isSameFile(v view.View, name, file, path string) bool {
-	return path != "" && (path == file || path == view.HostOrZero(v, name).Facts.Files[file].Real)
+	return path != "" && (path == file || path == v.HostOrZero(name).Facts.Files[file].Real)
 }
 
 func pathWrittenBy(a host.Act) string {

@@ -23,7 +23,7 @@ var certServers = []struct {
 func withCertUserWarnings(pl plan.Plan, v view.View) plan.Plan {
 	for _, s := range pl.Steps() {
 		name, cert := plan.HostOfAct(s.Act), plan.TLSFileOf(s.Act)
-		if cert == "" || !view.HostOrZero(v, name).Facts.Files[cert].Exists || s.Until(v) == nil {
+		if cert == "" || !v.HostOrZero(name).Facts.Files[cert].Exists || s.Until(v) == nil {
 			continue
 		}
 		for _, program := range serversWithCert(v, name, cert) {
@@ -37,7 +37,7 @@ func withCertUserWarnings(pl plan.Plan, v view.View) plan.Plan {
 
 // serversWithCert goes by the files that were read on a host, which include Patroni's.
 func serversWithCert(v view.View, name, cert string) (programs []string) {
-	files := slices.Collect(maps.Values(view.HostOrZero(v, name).Facts.Files))
+	files := slices.Collect(maps.Values(v.HostOrZero(name).Facts.Files))
 	for _, server := range certServers {
 		for _, f := range files {
 			m := server.setting.FindSubmatch(f.Content)

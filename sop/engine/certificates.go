@@ -58,7 +58,7 @@ func issuePair(s *observe.Observer, ca *pki.CA, p view.KeyPair, v view.View) err
 func renewCert(s *observe.Observer, a plan.RenewCert, v view.View) (string, error) {
 	var done []string
 	renewed := map[string]view.RenewedCert{}
-	for _, p := range view.ManagedPairs(v, a.Host) {
+	for _, p := range v.ManagedPairs(a.Host) {
 		if err := p.CheckFiles(v); err != nil {
 			return "", err
 		}

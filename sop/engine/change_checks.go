@@ -158,7 +158,7 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 	if err != nil {
 		return v, err
 	}
-	if !replacesAnything(c) || !view.HostOrZero(v, name).Reachable() {
+	if !replacesAnything(c) || !v.HostOrZero(name).Reachable() {
 		return v, nil
 	}
 	down, timeout := failed, plan.Brief
@@ -183,7 +183,7 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 
 // isCausedByChange reports whether a wait for a changed member has failed, and only the change explains that.
 func isCausedByChange(v view.View, name string, c statedir.Change, down error) bool {
-	if down == nil || !view.HostOrZero(v, name).Reachable() {
+	if down == nil || !v.HostOrZero(name).Reachable() {
 		return false
 	}
 	return isExitOn(name, down) || othersServe(v, c.Member)
@@ -198,7 +198,7 @@ func isExitOn(name string, err error) bool {
 // othersServe reports whether the cluster has a quorum, and every voter but one is part of it.
 func othersServe(v view.View, except uint64) bool {
 	return v.Linear && !slices.ContainsFunc(v.Voters(), func(m view.Member) bool {
-		return m.ID != except && !view.CountsForQuorum(v, m)
+		return m.ID != except && !v.CountsForQuorum(m)
 	})
 }
 
@@ -254,7 +254,7 @@ func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error)
 // awaitsStart reports whether a run was interrupted before it started the member for a change.
 func awaitsStart(v view.View, name string, c statedir.Change) bool {
 	isOldProcess := processOn(v, name) == c.Process
-	isStopped := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active == "inactive"
+	isStopped := v.HostOrZero(name).Facts.Units[v.UnitName(name)].Active == "inactive"
 	return c.Restarts && (isOldProcess || isStopped)
 }
 

@@ -148,7 +148,7 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 	}
 	e.file, e.written = r.writtenFile(v, a)
 	live, read := filesOfMember(v, e.host)[e.file]
-	l := view.LayoutOn(v, e.host)
+	l := v.LayoutOn(e.host)
 	e.live = live
 	isDropIn := path.Dir(e.file) == l.JoinDropInDir() && e.file != l.JoinDropInPath()
 	return e, read || isDropIn
@@ -174,7 +174,7 @@ func isServingVoter(v view.View, name string) bool {
 
 // replacesBinary reports whether an action that installs a program may replace etcd's.
 func replacesBinary(v view.View, a plan.Act) bool {
-	binary := view.LayoutOn(v, plan.HostOfAct(a)).Binary
+	binary := v.LayoutOn(plan.HostOfAct(a)).Binary
 	if c, ok := a.(plan.CopyProgram); ok {
 		return c.ToPath == binary
 	}
@@ -220,7 +220,7 @@ func digestOf(f host.File) string {
 // etcd reads it at each handshake.
 func filesOfMember(v view.View, name string) map[string]bool {
 	in := view.InstallationOn(v, name)
-	unit := view.HostOrZero(v, name).Facts.Units[in.Unit]
+	unit := v.HostOrZero(name).Facts.Units[in.Unit]
 	files := map[string]bool{}
 	for _, file := range slices.Concat([]string{in.Conf, in.UnitPath(), unit.Path}, unit.EnvFiles, unit.DropIns) {
 		files[file] = false
@@ -241,9 +241,9 @@ func filesOfMember(v view.View, name string) map[string]bool {
 // changedSinceStart returns the files, and the binary, that the etcd process on a host has not
 // started with.
 func changedSinceStart(v view.View, name string) (changed []string) {
-	facts, l := view.HostOrZero(v, name).Facts, view.LayoutOn(v, name)
+	facts, l := v.HostOrZero(name).Facts, v.LayoutOn(name)
 	for file, live := range filesOfMember(v, name) {
-		if !live && view.ChangedSinceStart(v, name, file) {
+		if !live && v.ChangedSinceStart(name, file) {
 			changed = append(changed, file)
 		}
 	}
@@ -256,8 +256,8 @@ func changedSinceStart(v view.View, name string) (changed []string) {
 
 // processOn identifies the etcd process on a host, or its absence.
 func processOn(v view.View, name string) string {
-	facts := view.HostOrZero(v, name).Facts
-	return fmt.Sprintf("%s %d", facts.BootID, facts.Units[view.UnitName(v, name)].PID)
+	facts := v.HostOrZero(name).Facts
+	return fmt.Sprintf("%s %d", facts.BootID, facts.Units[v.UnitName(name)].PID)
 }
 
 // pendingPart returns the part of a change that waits for the member's next start, and a lockout
@@ -354,7 +354,7 @@ func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
 	if err != nil {
 		return err
 	}
-	now := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)]
+	now := v.HostOrZero(a.Host).Facts.Files[plan.RefreshPath(a)]
 	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool {
 		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, digestOf(now))
 	})
@@ -388,7 +388,7 @@ func (r *run) recordFile(ctx context.Context, c *statedir.Change, v view.View, e
 		c.Files = slices.Delete(c.Files, i, i+1)
 	}
 	_, isRead := filesOfMember(v, e.host)[e.file]
-	isNeeded := isRead && e.file != view.LayoutOn(v, e.host).UnitPath() // a package's unit may stand in
+	isNeeded := isRead && e.file != v.LayoutOn(e.host).UnitPath() // a package's unit may stand in
 	if isNeeded && !now.Exists {
 		return nil // the member could not start without it either
 	}
@@ -407,8 +407,8 @@ func (r *run) readFile(ctx context.Context, v view.View, name, file string) (hos
 // keepBinary makes sure that a host has a copy of the binary that its member runs, and returns
 // its version. The version is empty if that binary is gone already.
 func (r *run) keepBinary(ctx context.Context, v view.View, name string) (string, error) {
-	binary, version := view.LayoutOn(v, name).Binary, view.ReportOn(v, name).Version
-	installed := view.HostOrZero(v, name).Facts.Etcd.Version
+	binary, version := v.LayoutOn(name).Binary, view.ReportOn(v, name).Version
+	installed := v.HostOrZero(name).Facts.Etcd.Version
 	if version == "" { // this run has stopped it
 		version = installed
 	}
@@ -446,5 +446,5 @@ func mayForget(v view.View, name string, c statedir.Change) bool {
 	if awaitsRollback {
 		return false
 	}
-	return view.HostOrZero(v, name).Reachable() || memberIsGone(c, v) // a host outside the view has no Problem
+	return v.HostOrZero(name).Reachable() || memberIsGone(c, v) // a host outside the view has no Problem
 }

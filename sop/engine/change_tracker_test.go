@@ -67,7 +67,7 @@ func TestFirstPeerURLIsRecorded(t *testing.T) {
 
 func TestUpdateOfTheMemberListIsNoForeignEdit(t *testing.T) {
 	v := Voters(3).Unlist(B).View()
-	present := view.HostOrZero(v, C).Facts.Files[config.ConfPath]
+	present := v.HostOrZero(C).Facts.Files[config.ConfPath]
 	refresh := plan.Refresh{Host: C, File: view.Conf}
 	for _, c := range []struct {
 		situation, path, written string

@@ -54,9 +54,9 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []advice.N
 		if !isServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {
 			continue
 		}
-		h, c := view.HostOrZero(v, name), pendingPart(recorded[name], v, name)
+		h, c := v.HostOrZero(name), pendingPart(recorded[name], v, name)
 		foreign := slices.DeleteFunc(changedSinceStart(v, name), func(file string) bool {
-			if file == view.LayoutOn(v, name).Binary {
+			if file == v.LayoutOn(name).Binary {
 				return c != nil && c.Version != ""
 			}
 			isRecorded := c != nil && slices.ContainsFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Path == file })

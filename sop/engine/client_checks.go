@@ -45,7 +45,7 @@ func (r *run) probeClients(ctx context.Context, v view.View, names ...string) []
 	if focus := v.Focus; focus != nil { // a change of a member concerns every client
 		v = view.Widened(*focus.Site, v, []view.View{v})
 	}
-	return view.ClientProbes(r.observer.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}, names...)))
+	return r.observer.ProbeClients(ctx, v, view.Scope{}.ProbeClients(names...)).ClientProbes()
 }
 
 // requestKey identifies a probe in the results of another observation.

@@ -28,7 +28,7 @@ func setAsideBy(p plan.Plan, v view.View) (all []dataOnHost) {
 		if !ok {
 			continue
 		}
-		for _, aside := range view.SetAsideIn(v, on.Host, a.Path) {
+		for _, aside := range v.SetAsideIn(on.Host, a.Path) {
 			if path.Base(aside.Path) == host.AsidePrefix+a.Stamp && aside.Bytes > 0 {
 				all = append(all, dataOnHost{on.Host, aside.Path})
 			}
@@ -41,7 +41,7 @@ func setAsideNotes(p plan.Plan, v view.View) (notes []advice.Note) {
 	for _, data := range setAsideBy(p, v) {
 		notes = append(notes, setAsideNote(data.host, data.path))
 	}
-	if len(notes) > 0 && view.IsPigstySite(v) {
+	if len(notes) > 0 && v.IsPigstySite() {
 		notes = append(notes, advice.NewNote("Pigsty's etcd-rm.yml deletes the data directory, "+
 			"including what was set aside in it. To keep that data, copy it elsewhere first."))
 	}
@@ -62,7 +62,7 @@ func oldCopyNotes(p plan.Plan, v view.View) (notes []advice.Note) {
 		for _, c := range view.OldCopiesOn(v, s.Host) {
 			note := advice.NoteOn(s.Host, "Old copy, which the member does not need, on %s: %s", s.Host, c.Path)
 			wasSetAside := slices.Contains(setAside, dataOnHost{s.Host, c.Path})
-			if wasSetAside || view.RolloutOn(v, s.Host).IsEarlierData(c.Path) {
+			if wasSetAside || v.RolloutOn(s.Host).IsEarlierData(c.Path) {
 				note = setAsideNote(s.Host, c.Path)
 			}
 			notes = append(notes, note)
@@ -74,7 +74,7 @@ func oldCopyNotes(p plan.Plan, v view.View) (notes []advice.Note) {
 // unrestorableNotes warns if a plan has saved a snapshot that restore will reject.
 func unrestorableNotes(p plan.Plan, v view.View) []advice.Note {
 	saved := v.Admin.Snapshot
-	if saved == nil || p.Empty() || len(plan.PendingSteps(p, v)) > 0 {
+	if saved == nil || p.Empty() || len(p.PendingSteps(v)) > 0 {
 		return nil
 	}
 	err := snapshotfile.CheckRestorable(*saved)
@@ -117,9 +117,9 @@ func keptSlotNotes(pl plan.Plan, v view.View) (notes []advice.Note) {
 		if !resumed[s.Prefix] || len(s.Instances) == 0 {
 			continue
 		}
-		config := view.LiveKeysOf(v, s.Prefix)["config"]
+		config := v.LiveKeysOf(s.Prefix)["config"]
 		for _, warning := range step.KeptSlotWarnings(s.Name(), s.LeaderFirst()[0], config) {
-			if !slices.ContainsFunc(plan.FollowUpsOf(pl), warning.SaysTheSame) {
+			if !slices.ContainsFunc(pl.FollowUps(), warning.SaysTheSame) {
 				warning.Details = "Warning: " + warning.Details
 				notes = append(notes, warning)
 			}
@@ -155,7 +155,7 @@ func FollowUps(p plan.Procedure, pl plan.Plan, v view.View) []advice.Note {
 	if pl.Empty() {
 		return nil // its warnings were the last lines
 	}
-	return slices.Concat(plan.FollowUpsOf(pl), traitsOf(p).NextPhase(v))
+	return slices.Concat(pl.FollowUps(), traitsOf(p).NextPhase(v))
 }
 
 // withDisabledUnitWarning names the members that a plan leaves running, and that would not start after a reboot.
@@ -163,7 +163,7 @@ func withDisabledUnitWarning(pl plan.Plan, v view.View) plan.Plan {
 	if pl.Empty() || pl.ReadOnly || pl.NoCluster {
 		return pl
 	}
-	disabled := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	disabled := v.MemberStatesWhere(func(s view.MemberState) bool {
 		setsUnit := func(step plan.Step) bool {
 			return step.Host == s.Host && (step.ID == plan.StepEnableUnit || step.ID == plan.StepDisableUnit)
 		}

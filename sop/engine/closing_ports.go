@@ -51,10 +51,10 @@ func closedClientPorts(v view.View, name string, next settings.Config) []int {
 	running, known := view.StartSetting(v, name, key)
 	open := view.PortsIn(running)
 	if !known {
-		open = slices.Clone(view.RolloutOn(v, name).ClientPorts)
+		open = slices.Clone(v.RolloutOn(name).ClientPorts)
 		for _, l := range v.Looks {
 			isExpected := view.EndpointPort(l.Endpoint) == v.Spec(name).ClientPort
-			isProxied := isExpected && view.ClientListener(v, name, next).KeepsServing(v)
+			isProxied := isExpected && v.ClientListener(name, next).KeepsServing(v)
 			if l.Host == name && l.Answers() && !isProxied {
 				open = append(open, view.EndpointPort(l.Endpoint))
 			}

@@ -45,13 +45,13 @@ func runCopyFile(ctx context.Context, s *observe.Observer, rule *certRule, a pla
 		if owner == "root" {
 			return owner
 		}
-		return view.LayoutOn(v, a.To).User
+		return v.LayoutOn(a.To).User
 	}
 	var acts []host.Act
 	if old := target.Files[a.Path]; old.Exists {
 		acts = append(acts, step.BackupAction(a.Path, old))
 	} else if len(target.Globs[dir]) == 0 { // the file may have relied on its directory for protection
-		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: view.LayoutOn(v, a.To).User, Mode: 0o750})
+		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: v.LayoutOn(a.To).User, Mode: 0o750})
 	}
 	write := step.WriteSecretLike(f, a.Path, f.Content)
 	write.Owner, write.Group = local(f.Owner), local(f.Group)

@@ -55,7 +55,7 @@ func (e PlanEffects) extendConsent(v view.View, given *plan.Consent, open []plan
 			continue
 		}
 		d.deletes = true
-		if len(view.HostOrZero(v, t.Host).Facts.Dirs[t.DiscardedPath].Aside) > 0 {
+		if len(v.HostOrZero(t.Host).Facts.Dirs[t.DiscardedPath].Aside) > 0 {
 			lines = append(lines, "the data that was set aside on "+t.Host+
 				" is deleted too; it may be the last copy of an earlier cluster")
 		}

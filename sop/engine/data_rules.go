@@ -46,7 +46,7 @@ func effectsOf(p plan.Plan) PlanEffects {
 
 // applyDataRules applies the rules to a plan.
 func applyDataRules(p plan.Plan, v view.View) plan.Plan {
-	open := plan.PendingSteps(p, v)
+	open := p.PendingSteps(v)
 	if len(open) == 0 {
 		return p
 	}

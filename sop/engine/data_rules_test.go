@@ -259,7 +259,7 @@ func TestWhenAnOldClusterMayStillServe(t *testing.T) {
 		{"the fourth host has a member's data", hidden(withData), false},
 		{"it has the data of a joining member", hidden(func(s *sketch) {
 			withData(s)
-			s.On("db4").Facts.Files[view.LayoutOn(s.View, "db4").JoinDropInPath()] = host.File{Exists: true}
+			s.On("db4").Facts.Files[s.View.LayoutOn("db4").JoinDropInPath()] = host.File{Exists: true}
 		}), true},
 		{"it is configured as a member", hidden(func(s *sketch) { s.Installation("db4").Next.Values["initial-cluster"] = "db4=URL" }), false},
 		{"it is a listed voter that has lost its data", listed(func(s *sketch) { s.Join("db4"); s.Stop("db4"); s.Wipe("db4") }), false},

@@ -23,7 +23,7 @@ func dataInUse(v view.View, steps []plan.Step) (failing []plan.Safeguard) {
 		if stops || t.Kind == plan.ActRemoveMember {
 			hasEnded[t.Host] = true
 		}
-		if hasEnded[t.Host] || !discardsMemberFiles(v, t) || !view.IsServingVoter(v, t.Host) {
+		if hasEnded[t.Host] || !discardsMemberFiles(v, t) || !v.IsServingVoter(t.Host) {
 			continue
 		}
 		failing = append(failing, plan.Check(safeguard.MemberData, func(view.View) error {
@@ -53,7 +53,7 @@ func startsWithItsData(name string) plan.Safeguard {
 		if why := view.DataLossAtRestart(v, name); why != "" {
 			hint := advice.Say("do not stop it; save its data with %s; to see how to repair it: %s",
 				advice.Snapshot(), advice.StatusAsRoot())
-			if view.RestartCheckOf(v, name).WALDamage != "" { // status reads only the newest segment
+			if v.RestartCheckOf(name).WALDamage != "" { // status reads only the newest segment
 				hint = advice.Say("save its data with %s; then restore that file or, "+
 					"if the other voters are a quorum: %s; %s; %s",
 					advice.Snapshot(), advice.StopMember(name),
@@ -77,7 +77,7 @@ func startsWithItsData(name string) plan.Safeguard {
 // isYetToJoin reports whether the member list shows that a host has no voter that has run.
 func isYetToJoin(v view.View, name string) bool {
 	m, _ := v.At(name) // a member that is not listed has not started either
-	return v.Exists() && view.IsJoining(m)
+	return v.Exists() && m.IsJoining()
 }
 
 func lastCopySafeguard(holds plan.Condition) plan.Safeguard {
@@ -130,7 +130,7 @@ func checkNewestDirectory(v view.View, name string) error {
 		Host:   name,
 		Found:  why + ", from which etcd would start",
 		Needed: "a member that starts with its latest data",
-		Hint: advice.Say("set data-dir and wal-dir in " + view.LayoutOn(v, name).Conf +
+		Hint: advice.Say("set data-dir and wal-dir in " + v.LayoutOn(name).Conf +
 			" to the directories that it has used last"),
 	}.Build()
 }
@@ -192,7 +192,7 @@ func checkNoSecondCluster(v view.View) error {
 
 // oldClusterSize counts the voters of a cluster that has hidden peers. Counting too many would hide a quorum.
 func oldClusterSize(v view.View) int {
-	size := len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Reachable && hadVote(v, s) }))
+	size := len(v.MemberStatesWhere(func(s view.MemberState) bool { return s.Reachable && hadVote(v, s) }))
 	for _, p := range v.Survey.HiddenPeers {
 		if !isSpareHost(v, p) {
 			size++
@@ -214,7 +214,7 @@ func isSpareHost(v view.View, p view.HiddenPeer) bool {
 
 // hadVote reports whether a reachable host shows that it has, or had, a voter.
 func hadVote(v view.View, s view.MemberState) bool {
-	hasJoinDropIn := view.HostOrZero(v, s.Host).Facts.Files[view.LayoutOn(v, s.Host).JoinDropInPath()].Exists
+	hasJoinDropIn := v.HostOrZero(s.Host).Facts.Files[v.LayoutOn(s.Host).JoinDropInPath()].Exists
 	if s.Member.Learner || hasJoinDropIn {
 		return false
 	}

@@ -30,7 +30,7 @@ func (e PlanEffects) withDataWarnings(p plan.Plan, v view.View, open []plan.Step
 		}
 	}
 	for _, name := range emptiedBy(v, open) {
-		plan.Warn(&p, v, advice.Note{Host: name, Details: view.WritesCheckOf(v, name).Unchecked})
+		plan.Warn(&p, v, advice.Note{Host: name, Details: v.WritesCheckOf(name).Unchecked})
 	}
 	return p
 }
@@ -56,7 +56,7 @@ func unconfirmedLossBy(v view.View, t plan.ActionTraits) string {
 // UnconfirmedLoss says what is lost with the data of removed members, if only one voter is left, as
 // after force-new-cluster, or was left by a removal. Later voters have only copied its data.
 func UnconfirmedLoss(v view.View) string {
-	removed := view.MemberStatesWhere(v, func(s view.MemberState) bool { return hasRemovedMembersData(v, s) })
+	removed := v.MemberStatesWhere(func(s view.MemberState) bool { return hasRemovedMembersData(v, s) })
 	if !slices.ContainsFunc(removed, func(s view.MemberState) bool { return leftOneVoter(v, s.Host) }) {
 		return ""
 	}
@@ -75,20 +75,20 @@ func hasRemovedMembersData(v view.View, s view.MemberState) bool {
 func leftOneVoter(v view.View, name string) bool {
 	conf, _ := view.InstallationOn(v, name).Configured() // its database is too costly to read for this
 	wasOneOfTwo := len(conf.Initial) == 2
-	startedVoters := view.MembersWhere(v, func(m view.Member) bool { return !view.IsJoining(m) })
+	startedVoters := view.MembersWhere(v, func(m view.Member) bool { return !m.IsJoining() })
 	return len(startedVoters) == 1 || wasOneOfTwo
 }
 
 // UnusedWALDir returns a directory that has a running member's WAL, and that its next start would
 // not use.
 func UnusedWALDir(v view.View, s view.MemberState) string {
-	in, dirs := view.InstallationOn(v, s.Host), view.HostOrZero(v, s.Host).Facts.Dirs
+	in, dirs := view.InstallationOn(v, s.Host), v.HostOrZero(s.Host).Facts.Dirs
 	next := cmp.Or(in.NextWALDir, in.NextDataDir)
 	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
 		if who, err := view.Identify(dirs[dir].WALHead); err != nil || who != s.Owner {
 			continue
 		}
-		target := cmp.Or(dirs[dir].WALLink, view.RealPath(v, s.Host, dir))
+		target := cmp.Or(dirs[dir].WALLink, v.RealPath(s.Host, dir))
 		isUsedByName := dir == next || config.LogIn(dir) == next
 		isUsedByLink := target == next || target == config.LogIn(next)
 		if !isUsedByName && !isUsedByLink {

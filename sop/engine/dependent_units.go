@@ -24,7 +24,7 @@ func removesEtcdUnit(v view.View, a plan.Act) bool {
 	on, _ := a.(plan.On)
 	switch act := on.Act.(type) {
 	case host.RemoveFile:
-		layout := view.LayoutOn(v, on.Host)
+		layout := v.LayoutOn(on.Host)
 		return act.Path == layout.UnitPath() || act.Path == layout.Conf
 	case host.Systemctl:
 		return act.Verb == host.Mask && plan.IsEtcdUnit(v, on)
@@ -107,8 +107,8 @@ func (u unitEffect) isProtected(pl plan.Plan, v view.View, unit guard.DependentU
 // primaryMayNeed reports whether a running primary may stop with a unit, while etcd is away. A
 // primary that is not paused may be in failsafe mode, in which it needs the Patroni of every replica.
 func primaryMayNeed(pl plan.Plan, v view.View, name, unit string) bool {
-	h := view.HostOrZero(v, name)
-	if view.PatroniClient(h).RunsIn(h.Facts) != unit {
+	h := v.HostOrZero(name)
+	if h.PatroniClient().RunsIn(h.Facts) != unit {
 		return true // its role is not known
 	}
 	pg, _ := v.Wanted.PostgresOn(name)
@@ -154,7 +154,7 @@ func dependentsSurvive(pl plan.Plan, acts ...plan.Act) plan.Safeguard {
 // withDependentUnits checks all actions of a plan before the first, and names the units that are not protected.
 func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 	var acts []plan.Act
-	for _, s := range plan.PendingSteps(pl, v) {
+	for _, s := range pl.PendingSteps(v) {
 		acts = append(acts, s.Act)
 	}
 	if need := dependentsSurvive(pl, acts...); need.Holds(v) != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
-	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const requiresEtcd = "Requires=etcd.service"
@@ -32,7 +31,7 @@ func TestWhatGoesDownWithEtcd(t *testing.T) {
 			pl, got := initialPlanOf(g.T, v, all), silent
 			if objection(pl, v, safeguard.DependentUnits) != nil {
 				got = refused
-			} else if strings.Contains(strings.Join(advice.NoteStrings(plan.FollowUpsOf(pl)), ""), units[0].Name) {
+			} else if strings.Contains(strings.Join(advice.NoteStrings(pl.FollowUps()), ""), units[0].Name) {
 				got = named
 			}
 			require.Equal(g.T, want, got, situation)
@@ -140,7 +139,7 @@ func TestPlanSaysThatDependentsAreUnknown(t *testing.T) {
 		g.UpWith()
 		name := fake.Hosts[1]
 		v := g.LookAtHosts()
-		units := view.HostOrZero(v, name).Facts.Units
+		units := v.HostOrZero(name).Facts.Units
 		unit := units[config.UnitName]
 		unit.DependentsProblem = "too old"
 		units[config.UnitName] = unit

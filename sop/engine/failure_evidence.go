@@ -41,7 +41,7 @@ func (r *run) withMemberLog(ctx context.Context, v view.View, name string, faile
 // loggedReasons returns the decisive lines in the logs of the member on a host, or "".
 func (r *run) loggedReasons(ctx context.Context, v view.View, name string) string {
 	s := view.MemberStateOn(v, name)
-	unit := view.UnitName(v, name)
+	unit := v.UnitName(name)
 	facts, _ := r.observer.QueryHost(ctx, v, name, host.Question{Journals: []string{unit}}) // the log is optional
 	if crash := view.CrashFromLog(s.Unit, facts.Journals[unit]); crash.Line != "" {
 		warning := servicelog.WarningBeforeFatal(facts.Journals[unit])

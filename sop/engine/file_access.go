@@ -26,10 +26,10 @@ func keepsAccess(ctx context.Context, s *observe.Observer, a plan.Act, w host.Wr
 	case plan.WriteClientLogin: // it closes the file to other users, and the plan says so
 		return false, nil
 	case plan.Install:
-		if plan.IsTLSFile(a.File) && !view.HasOwnTLSFiles(v, a.Host) {
+		if plan.IsTLSFile(a.File) && !v.HasOwnTLSFiles(a.Host) {
 			return newMemberCanRead(ctx, s, v, a.Host, w.Path)
 		}
-		return a.File != view.Conf || !view.ConfIsClosedToEtcd(v, a.Host), nil
+		return a.File != view.Conf || !v.ConfIsClosedToEtcd(a.Host), nil
 	}
 	return true, nil
 }
@@ -64,7 +64,7 @@ func newMemberCanRead(ctx context.Context, s *observe.Observer, v view.View, nam
 // etcdReadsByGroup reports whether a host is known to have etcd's user in the group that may read a file.
 func etcdReadsByGroup(ctx context.Context, s *observe.Observer, v view.View, name string, f host.File) bool {
 	const groupFile = "/etc/group"
-	user := view.LayoutOn(v, name).User
+	user := v.LayoutOn(name).User
 	if f.Mode&groupReads == 0 || f.Owner == user {
 		return false
 	}

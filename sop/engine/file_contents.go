@@ -55,7 +55,7 @@ func renderRefresh(a plan.Refresh, v view.View) (host.WriteFile, error) {
 }
 
 func renderPassword(a plan.WritePassword, v view.View) (host.WriteFile, error) {
-	password := view.RootPassword(v)
+	password := v.RootPassword()
 	if password == "" {
 		return host.WriteFile{}, errors.New("the password of etcd's root user is not known: " +
 			guard.CredentialsHint(v))
@@ -75,7 +75,7 @@ func renderLogin(a plan.AddLogin, v view.View) (host.WriteFile, error) {
 }
 
 func renderResigned(s *observe.Observer, a plan.Resign, v view.View) (host.WriteFile, error) {
-	f := view.HostOrZero(v, a.Host).Facts.Files[a.Path]
+	f := v.HostOrZero(a.Host).Facts.Files[a.Path]
 	text, err := step.PEMContent(v, plan.PEMFile(a))
 	if err != nil {
 		return host.WriteFile{}, err
@@ -97,14 +97,14 @@ func renderTarget(v view.View, a plan.CopyTarget) (host.WriteFile, error) {
 			a.Dir, a.Host)
 	}
 	of := plan.ScrapedMember(v, a.Member)
-	f := view.HostOrZero(v, a.Host).Facts.Files[plan.TargetPath(v, a.Dir, like)]
+	f := v.HostOrZero(a.Host).Facts.Files[plan.TargetPath(v, a.Dir, like)]
 	content, err := config.TargetLike(f.Content, like, of)
 	return step.WriteLike(f, plan.TargetPath(v, a.Dir, of), content), err
 }
 
 // renderRollback returns the action that writes the file with its old endpoints.
 func renderRollback(a plan.PutBack, v view.View) (host.WriteFile, error) {
-	h := view.HostOrZero(v, a.Host)
+	h := v.HostOrZero(a.Host)
 	file := plan.VIPManagerClient(h).Path
 	if len(v.Admin.Clients.VIP[a.Host]) == 0 {
 		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", file, a.Host)

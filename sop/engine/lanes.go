@@ -9,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 // A lane is a copy of the run with some of its steps.
@@ -36,7 +35,7 @@ func isOnlyForPostgres(steps []numberedStep) bool {
 func (r *run) focusOn(site observe.Divider, steps []numberedStep) {
 	var hosts, prefixes []string
 	for _, s := range steps {
-		hosts = textfmt.AppendNew(hosts, append(plan.OtherHostsOf(s.Step), s.Host)...)
+		hosts = textfmt.AppendNew(hosts, append(s.Step.OtherHosts(), s.Host)...)
 		prefixes = textfmt.AppendNew(prefixes, prefixOf(s))
 	}
 	r.observer = site.Focus(hosts, prefixes)

@@ -14,7 +14,7 @@ func recordLostHosts(state statedir.Dir, p plan.Procedure, v view.View) error {
 		if _, isRecorded := view.LostHostNamed(v, name); isRecorded {
 			continue
 		}
-		h := view.LostHost{Name: name, ClientURL: v.ClientURL(name), Cluster: view.OwnClusterID(v)}
+		h := view.LostHost{Name: name, ClientURL: v.ClientURL(name), Cluster: v.OwnClusterID()}
 		if err := state.RecordLostHost(h); err != nil {
 			return err
 		}
@@ -26,7 +26,7 @@ func recordLostHosts(state statedir.Dir, p plan.Procedure, v view.View) error {
 func forgetReturnedHosts(v view.View) {
 	for _, h := range v.Admin.LostHosts {
 		s := view.MemberStateOn(v, h.Name)
-		isCleared := view.IsSubject(v, h.Name) && s.Reachable && s.Data == view.DataMissing && !s.Unit.Runs()
+		isCleared := v.IsSubject(h.Name) && s.Reachable && s.Data == view.DataMissing && !s.Unit.Runs()
 		if isCleared || (v.Linear && s.Alive) {
 			_ = atomicfile.Remove(h.RecordPath) // one that stays only costs status another query
 		}

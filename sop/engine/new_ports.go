@@ -80,13 +80,13 @@ func (r *run) refuseFirewalls(ctx context.Context, v view.View, joining []string
 func (r *run) withFirewallAdvice(ctx context.Context, v view.View, name string, failed error) error {
 	m, _ := v.At(name)
 	_, exits := errors.AsType[*guard.Falling](failed)
-	if !m.Learner || exits || !view.HasEtcdProcess(v, name) {
+	if !m.Learner || exits || !v.HasEtcdProcess(name) {
 		return failed
 	}
 	if refusal := r.refuseFirewalls(ctx, v, []string{name}); refusal != nil {
 		return fmt.Errorf("%w; %s; %s", failed, refusal.Found, plan.FormatText(v, plan.HintOf(refusal)))
 	}
-	if view.CallerOf(v).Tunnel && !v.LookAt(name).Answers() { // SSH does not say why a connection fails
+	if v.Caller().Tunnel && !v.LookAt(name).Answers() { // SSH does not say why a connection fails
 		return fmt.Errorf("%w; a firewall may block %s", failed, v.ClientURL(name))
 	}
 	return failed

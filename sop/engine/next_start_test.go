@@ -13,7 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
-	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A member is not stopped if its start would fail outside of what a trial start runs.
@@ -61,7 +60,7 @@ func TestStartPrerequisites(t *testing.T) {
 				} else if c.setting != "" {
 					g.AddSettings(c.setting, name)
 				}
-				inStatus, sent := view.RestartCheckOf(g.Examine(), name).SettingsError, len(g.World.Sent)
+				inStatus, sent := g.Examine().RestartCheckOf(name).SettingsError, len(g.World.Sent)
 				restart := procedure.Restart{Since: time.Now()}
 				if c.found == "" {
 					require.Empty(t, inStatus)
@@ -99,7 +98,7 @@ func TestRestartNeedsTheUnitAndTheBinary(t *testing.T) {
 			g.UpWith()
 			time.Sleep(2 * time.Second)
 			damage(g.World.Machines[fake.Hosts[1]])
-			require.Equal(t, found, view.RestartCheckOf(g.Examine(), fake.Hosts[1]).SettingsError)
+			require.Equal(t, found, g.Examine().RestartCheckOf(fake.Hosts[1]).SettingsError)
 			require.Equal(t, found, g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable").Found)
 		})
 	}

@@ -72,7 +72,7 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 	e := effectsOf(pl)
 	var takes, stops bool
 	var returning []string // hosts whose WAL has to last
-	for _, step := range plan.PendingSteps(pl, v) {
+	for _, step := range pl.PendingSteps(v) {
 		t := plan.TraitsOfAction(step.Act)
 		reliesOnLinks := affectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader
 		if reliesOnLinks && !e.replacesCluster() {
@@ -85,7 +85,7 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 			}
 		}
 	}
-	if emptied := emptiedBy(v, plan.PendingSteps(pl, v)); !e.replacesCluster() && e.ClusterRemains(v, emptied...) {
+	if emptied := emptiedBy(v, pl.PendingSteps(v)); !e.replacesCluster() && e.ClusterRemains(v, emptied...) {
 		v = s.CheckWrites(ctx, v, emptied)
 	}
 	if len(departuresOf(pl, v)) > 0 {
@@ -194,7 +194,7 @@ func (r *run) ruleOutElection(ctx context.Context, v, first view.View, forReal b
 func steadySince(v view.View, first view.View) bool {
 	v.Before = &first
 	inTransition := func(h view.HostView) bool {
-		state := h.Facts.Units[view.UnitName(v, h.Name)].Active
+		state := h.Facts.Units[v.UnitName(h.Name)].Active
 		return state == "activating" || state == "deactivating"
 	}
 	isStalled := func(m view.Member) bool { return guard.IsStalled(v, m) }

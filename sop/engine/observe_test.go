@@ -50,7 +50,7 @@ func TestObservationAfterARunReadsWhatTheRunRead(t *testing.T) {
 		v, err := op.Site.AsLastRun().Observe(g.T.Context(), view.Scope{})
 		require.NoError(g.T, err)
 		require.Equal(g.T, []string{"spare"}, v.WaivedSafeguards)
-		require.True(g.T, view.ReadsPostgresData(v))
+		require.True(g.T, v.ReadsPostgresData)
 		require.Len(g.T, v.Wanted.Hosts, 4, "only a running plan keeps its inventory")
 	})
 }
@@ -97,9 +97,9 @@ func TestTermOfAnEarlierClusterProvesNothing(t *testing.T) {
 		_, ok := engine.TermRecordedAt(site, v)
 		require.True(g.T, ok)
 		for _, h := range v.Hosts {
-			u := h.Facts.Units[view.UnitName(v, view.AnyHost)]
+			u := h.Facts.Units[v.UnitName(view.AnyHost)]
 			u.Since = h.Facts.Clock
-			h.Facts.Units[view.UnitName(v, view.AnyHost)] = u
+			h.Facts.Units[v.UnitName(view.AnyHost)] = u
 		}
 		_, ok = engine.TermRecordedAt(site, v)
 		require.False(g.T, ok)

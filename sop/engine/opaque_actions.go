@@ -86,7 +86,7 @@ func describeOpaque(v view.View, a plan.Act) string {
 	if guard.IsReboot(a) {
 		text = "the run includes a reboot on " + plan.HostOfAct(a)
 	}
-	if view.PostgresStateOn(v, plan.HostOfAct(a)).Leads() {
+	if v.PostgresStateOn(plan.HostOfAct(a)).Leads() {
 		text += "; that host has a PostgreSQL primary"
 	}
 	return text
@@ -110,7 +110,7 @@ func checkOpaqueActions(pl plan.Plan) error {
 // A command can take long, and the member that the run has stopped may be the missing vote. A cluster of
 // one or two voters is down whenever one of them is.
 func withQuorumForCommands(pl plan.Plan, v view.View) plan.Plan {
-	if declaresOutage(pl, v) || view.ClusterSize(v) < 3 {
+	if declaresOutage(pl, v) || v.ClusterSize() < 3 {
 		return pl
 	}
 	pl.Stages = slices.Clone(pl.Stages)
@@ -192,7 +192,7 @@ func (r *run) watchQuorumDuring(ctx context.Context, a plan.Act, v view.View) (s
 			if now, err := r.observer.Observe(ctx, fact.Scope()); err != nil || now.Linear {
 				misses = 0
 			} else if misses++; misses == enoughForAnElection {
-				start := plan.CommandOnHost(v, name, shell.Join("systemctl", "start", view.UnitName(v, name)))
+				start := plan.CommandOnHost(v, name, shell.Join("systemctl", "start", v.UnitName(name)))
 				_ = r.warn("etcd has lost its quorum, and the member on " + name + " stays stopped until " +
 					"the command has ended; if the command does not need that, start it now: " + start)
 			}

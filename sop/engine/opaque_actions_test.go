@@ -147,7 +147,7 @@ func TestOutcomesOfACommand(t *testing.T) {
 						}
 					}
 					require.Equal(t, c.sent, sent)
-					require.True(t, view.AllMembersServe(g.Look()))
+					require.True(t, g.Look().AllMembersServe())
 					require.NoFileExists(t, rollbackRecord(g))
 				})
 			})

@@ -49,7 +49,7 @@ func settingsAtStart(v view.View, name string, c statedir.Change) (values settin
 	}
 	isRecorded := slices.ContainsFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Path == in.Conf })
 	earlier, err := filesAfterUndo(v, name, c).Resolve()
-	return earlier.Values, err == nil && (isRecorded || !view.ChangedSinceStart(v, name, in.Conf))
+	return earlier.Values, err == nil && (isRecorded || !v.ChangedSinceStart(name, in.Conf))
 }
 
 // patronictlBefore repeats with patronictl one probe of each Patroni against a member that is about to change.

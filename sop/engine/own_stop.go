@@ -48,8 +48,8 @@ func (r *run) undoOwnStops(ctx context.Context, v view.View, failed error) (view
 
 // isLeftStopped reports whether a run has stopped a member for a change, and has not started it again.
 func isLeftStopped(v view.View, name string, c statedir.Change) bool {
-	h := view.HostOrZero(v, name)
-	unit := h.Facts.Units[view.UnitName(v, name)]
+	h := v.HostOrZero(name)
+	unit := h.Facts.Units[v.UnitName(name)]
 	isStopped := !unit.Runs() || unit.Active == "deactivating"
 	return c.Restarts && h.Reachable() && isStopped
 }
@@ -93,8 +93,8 @@ func (r *run) staysWithoutQuorum(ctx context.Context, v view.View, started strin
 		return false
 	}
 	v, err := r.observer.Observe(ctx, r.scope(fact.EveryHost))
-	running := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	running := v.MemberStatesWhere(func(s view.MemberState) bool {
 		return s.Host == started || s.Alive || s.Unit.Runs()
 	})
-	return err == nil && len(running) < view.Quorum(view.ClusterSize(v))
+	return err == nil && len(running) < view.Quorum(v.ClusterSize())
 }

@@ -19,7 +19,7 @@ func (r *run) patronisCanReconnect(ctx context.Context, v view.View) []plan.Safe
 	}
 	atRisk := map[[2]string]bool{} // by host and file
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			m, err := view.InstanceStatus(v, h, i)
 			if err == nil && health.SeesLeaderKey(h, m) && i.Access(h.Facts).Request.Opener.User != "" {
 				atRisk[[2]string{h.Name, i.Path}] = true

@@ -55,8 +55,8 @@ var errBelowScript = errors.New("the unit's main process is not Patroni")
 var errReloadHangs = errors.New("the command has not finished in time")
 
 func sendReload(ctx context.Context, s *observe.Observer, a plan.TellPatroni, v view.View) error {
-	h := view.HostOrZero(v, a.Host)
-	patroni := view.PatroniClient(h)
+	h := v.HostOrZero(a.Host)
+	patroni := h.PatroniClient()
 	if patroni.ReloadSignalsScript(h.Facts) {
 		return errBelowScript
 	}
@@ -89,8 +89,8 @@ func lacksExecReload(err error) bool {
 // reloadRepair says what to change in the unit of a Patroni whose reload has failed.
 func reloadRepair(ctx context.Context, s *observe.Observer, name string, v view.View, failed error) string {
 	const usualLine = "ExecReload=/bin/kill -s HUP $MAINPID"
-	h := view.HostOrZero(v, name)
-	patroni := view.PatroniClient(h)
+	h := v.HostOrZero(name)
+	patroni := h.PatroniClient()
 	switch {
 	case errors.Is(failed, errBelowScript):
 		return "make Patroni the main process of " + patroni.Unit + ", for example with exec in its script"
@@ -113,12 +113,12 @@ func reloadRepair(ctx context.Context, s *observe.Observer, name string, v view.
 
 // recordReload records a reload of Patroni. Only one that has worked gets the checksum of the file.
 func recordReload(s *observe.Observer, a plan.TellPatroni, v view.View, hasWorked bool) error {
-	h := view.HostOrZero(v, a.Host)
+	h := v.HostOrZero(a.Host)
 	pg, _ := v.Wanted.PostgresOn(a.Host)
 	was := health.PostgresState(v, pg.Cluster)
 	reload := view.PatroniRecord{Told: s.Now().UTC(), Leader: was.Leader, Timeline: was.Timeline}
 	if hasWorked {
-		sum := sha256.Sum256(h.Facts.Files[view.PatroniClient(h).Path].Content)
+		sum := sha256.Sum256(h.Facts.Files[h.PatroniClient().Path].Content)
 		reload.Sum = hex.EncodeToString(sum[:])
 	}
 	return s.StateDir().UpdateClientRecordOn(a.Host, func(r *view.ClientRecord) {

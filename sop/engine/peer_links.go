@@ -95,7 +95,7 @@ func probeLinksOnce(ctx context.Context, s *observe.Observer, v view.View, diale
 		}
 	}
 	wg.Wait()
-	return view.BrokenLinks(probed)
+	return probed.BrokenLinks()
 }
 
 // quorumStaysConnected requires that some voter reaches a quorum without the one that an action takes, and

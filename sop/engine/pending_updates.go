@@ -76,7 +76,7 @@ func wasInspected(v view.View, name string) bool {
 // from this admin host.
 func NeedsManualEdit(v view.View, name string) bool {
 	v.Admin.Debts = append(slices.Clone(v.Admin.Debts), name)
-	return slices.ContainsFunc(append(plan.PatronictlFiles(name), plan.FoundClientFiles(view.HostOrZero(v, name))...), func(a plan.Refresh) bool {
+	return slices.ContainsFunc(append(plan.PatronictlFiles(name), plan.FoundClientFiles(v.HostOrZero(name))...), func(a plan.Refresh) bool {
 		s, _ := plan.ListStatusOf(v, a)
 		return s == plan.ListNotEditable
 	})

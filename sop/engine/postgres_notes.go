@@ -25,7 +25,7 @@ func primaryNotes(r Result) (notes []advice.Note) {
 	for _, name := range textfmt.AppendNew(awaitedClusters(r.Plan), leaderlessClusters(r.firstView)...) {
 		p := health.PostgresState(v, name)
 		if p.States[p.Leader].Activity == activity.Primary {
-			scope, _ := view.PatroniInstanceOn(v, p.Leader)
+			scope, _ := v.PatroniInstanceOn(p.Leader)
 			note := advice.NoteOn(p.Leader, "The primary of %s is %s on %s.",
 				scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
 			if !slices.ContainsFunc(notes, note.SaysTheSame) {
@@ -68,7 +68,7 @@ func replicaNotes(r Result) []advice.Note {
 		if !was.Runs() || was.IsPrimary() || slices.ContainsFunc(r.postgresChanges, isNamed) {
 			continue
 		}
-		if now := view.PostgresStateOn(r.View, name); now.IsDown() || now.ReplacesData() {
+		if now := r.View.PostgresStateOn(name); now.IsDown() || now.ReplacesData() {
 			down = append(down, was.String())
 		}
 	}
@@ -86,7 +86,7 @@ func failedInstanceNotes(r Result) (notes []advice.Note) {
 	for _, cluster := range leaderlessClusters(r.firstView) {
 		for _, pg := range r.View.Wanted.PostgresOf(cluster) {
 			i := instanceIn(r.View, pg.Host)
-			unit := view.HostOrZero(r.View, pg.Host).Facts.Units[i.Config.Unit]
+			unit := r.View.HostOrZero(pg.Host).Facts.Units[i.Config.Unit]
 			switch {
 			case !i.PatroniIsOff() && i.State().Activity == activity.Failed:
 				failed = append(failed, i.String())
@@ -125,6 +125,6 @@ func restartNotes(r Result) (notes []advice.Note) {
 }
 
 func instanceIn(v view.View, name string) recovery.Instance {
-	h := view.HostOrZero(v, name)
-	return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+	h := v.HostOrZero(name)
+	return recovery.ReadInstance(v, h, h.ManagedPatroni())
 }

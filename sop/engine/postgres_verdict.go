@@ -29,7 +29,7 @@ func (e PostgresError) Unwrap() error { return e.Cause }
 func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error) {
 	isSafe := r.hasNoProblem(func(step.PostgresProblem) bool { return true })
 	reportsPause := func(h string) bool {
-		status, _ := view.PatroniStatusOn(v, h)
+		status, _ := v.PatroniStatusOn(h)
 		return status.Paused
 	}
 	if slices.ContainsFunc(plan.PostgresHosts(v), reportsPause) { // an earlier recovery may have left that

@@ -64,7 +64,7 @@ func (r *run) watchPostgres(ctx context.Context) error {
 	v := r.view
 	traits := traitsOf(r.procedure)
 	isRepair := traits.Recovers || traits.PausesPatroni || !recovery.AcceptsWrites(v)
-	instances := instancesToWatch(v, isRepair || view.ReadsPostgresData(v))
+	instances := instancesToWatch(v, isRepair || v.ReadsPostgresData)
 	if !isRepair { // the run may restart the Patronis of a cluster that it resumes
 		resumed := resumedPrefixes(r.plan)
 		instances = slices.DeleteFunc(instances, func(i health.InstanceState) bool { return resumed[i.Config.Prefix] })
@@ -110,7 +110,7 @@ func resumedPrefixes(pl plan.Plan) map[string]bool {
 func instancesToWatch(v view.View, needsPrimary bool) (all []health.InstanceState) {
 	hasPrimary := map[string]bool{}
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			if !plan.InstanceMayUseCluster(v, h, i) && !plan.IsMemberHost(v, h.Name) {
 				continue
 			}
@@ -129,7 +129,7 @@ func instancesToWatch(v view.View, needsPrimary bool) (all []health.InstanceStat
 func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 	isDatabase := func(u guard.DependentUnit) bool { return u.Role == guard.RunsDatabase && u.Runs }
 	hasDatabase := func(d guard.Dependency) bool { return slices.ContainsFunc(d.Units, isDatabase) }
-	for _, s := range plan.PendingSteps(pl, v) {
+	for _, s := range pl.PendingSteps(v) {
 		name := plan.HostOfAct(s.Act)
 		if plan.TakesDown(s.Act) { // it may reboot the host
 			hosts = append(hosts, name)
@@ -139,7 +139,7 @@ func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 		if call.Verb != host.Stop && call.Verb != host.Restart {
 			continue
 		}
-		isOwnAction := guard.RoleOf(view.HostOrZero(v, name), host.Dependent{Name: call.Unit}) == guard.RunsDatabase
+		isOwnAction := guard.RoleOf(v.HostOrZero(name), host.Dependent{Name: call.Unit}) == guard.RunsDatabase
 		isPassedOn := plan.IsEtcdUnit(v, on) && slices.ContainsFunc(guard.DependenciesOn(v, name), hasDatabase)
 		if isOwnAction || isPassedOn {
 			hosts = append(hosts, name)
@@ -212,7 +212,7 @@ func (r *run) postgresChanges(ctx context.Context, hosts []string, isViewFresh b
 		}
 		change := health.PostgresChange{Kind: health.Silent}
 		if isViewFresh {
-			change = r.watch.compare(was, view.HostOrZero(r.view, was.Host))
+			change = r.watch.compare(was, r.view.HostOrZero(was.Host))
 		}
 		if change.Kind == health.Silent {
 			change = r.rereadAndCompare(ctx, was)

@@ -235,7 +235,7 @@ func TestAnEarlierStopDoesNotEndTheComparison(t *testing.T) {
 		held.Lay(view.FenceRecordPath(config.PatroniUnit), "root", "root", 0o644, string(record))
 		op := afterRestartOn(g, fake.Hosts[0], g.World.Machines[fake.Hosts[0]].RestartPostgres)
 		result, err := op.Do(procedure.Restart{Since: time.Now()})
-		require.True(g.T, view.ReadsPostgresData(result.View))
+		require.True(g.T, result.View.ReadsPostgresData)
 		require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
 	})
 }

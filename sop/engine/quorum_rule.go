@@ -70,7 +70,7 @@ func declaresOutage(pl plan.Plan, v view.View) bool {
 		keepsRunning := func(m view.Member) bool { return !slices.Contains(i.stopped, v.HostOf(m)) }
 		return v.Exists() && !slices.ContainsFunc(v.Voters(), keepsRunning)
 	}
-	if plan.ForbidsOutage(pl) {
+	if pl.ForbidsOutage() {
 		return false
 	}
 	return pl.NoCluster || slices.ContainsFunc(interruptionsOf(pl, v), stopsEveryVoter)

@@ -143,7 +143,7 @@ func TestLeadershipMovesBeforeItsPeerURL(t *testing.T) {
 	pendingFor := func(voters int, name string) (kinds []plan.ActKind) {
 		v := viewtest.Voters(voters).View()
 		update := plan.UpdatePeerURL{ID: viewtest.IDOf(name), Host: name, URL: "https://" + name + ":2180"}
-		for _, s := range plan.PendingSteps(initialPlanOf(t, v, acts{update}), v) {
+		for _, s := range initialPlanOf(t, v, acts{update}).PendingSteps(v) {
 			kinds = append(kinds, plan.KindOf(s.Act))
 		}
 		return kinds

@@ -26,7 +26,7 @@ func TestUndeclaredReadIsFound(t *testing.T) {
 
 		compare := plan.Step{ID: "compare", Until: guard.SameHash().Holds}
 		require.Equal(g.T, []string{"step compare reads fact.Hashes"}, undeclared(compare))
-		require.Empty(g.T, undeclared(plan.Reading(compare, fact.Hashes)))
+		require.Empty(g.T, undeclared(compare.Reading(fact.Hashes)))
 
 		own := plan.Safeguard{Name: "own", Holds: guard.SameHash().Holds}
 		guarded := plan.Step{Until: func(view.View) error { return nil }, Needs: []plan.Safeguard{own}}

@@ -44,7 +44,7 @@ func emptyCluster(v view.View, token string) *datadir.EmptyCluster {
 	slices.Sort(empty.Voters)
 	var releases []version.Version
 	for _, h := range guard.ReachableHostNames(v) {
-		if r, ok := version.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); ok {
+		if r, ok := version.ParseRelease(v.HostOrZero(h).Facts.Etcd.Version); ok {
 			releases = append(releases, r)
 		}
 	}
@@ -59,7 +59,7 @@ func emptyCluster(v view.View, token string) *datadir.EmptyCluster {
 }
 
 func recordedSeed(v view.View, token string) (*view.Seed, error) {
-	seed := view.SeedOf(v, token)
+	seed := v.SeedOf(token)
 	if token != "" && seed == nil {
 		return nil, errors.New("the keys of the new cluster are not recorded on this admin host")
 	}
@@ -124,7 +124,7 @@ func startPostgres(ctx context.Context, s *observe.Observer, a plan.StartPostgre
 			return "", err
 		}
 	}
-	url := view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart")
+	url := view.InstanceURL(v, v.HostOrZero(a.Host), instance.Config, "restart")
 	err = probe.Post(ctx, h, url, instance.Config.REST.Credentials)
 	if errors.Is(err, probe.ErrUnavailable) && strings.Contains(err.Error(), "already in progress") {
 		return "", fmt.Errorf("%w: %w", plan.ErrPatroniBusy, err)

@@ -33,7 +33,7 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 			acts = append(acts, plan.On{Host: name, Act: host.RemoveFile{Path: f.Path}})
 		}
 	}
-	if c.Version != "" && view.HostOrZero(v, name).Facts.Etcd.Version != c.Version {
+	if c.Version != "" && v.HostOrZero(name).Facts.Etcd.Version != c.Version {
 		if obstacle, err := r.whyOldBinaryFails(ctx, v, name, c); err != nil || obstacle != "" {
 			return nil, obstacle, err
 		}
@@ -68,8 +68,8 @@ func undoOrder(files []statedir.ReplacedFile) []statedir.ReplacedFile {
 // undoBinary puts the kept binary of a version back. It first keeps the installed one, since its
 // package counts as installed and a rerun takes the binary from there.
 func undoBinary(v view.View, name, version string) (acts []plan.Act) {
-	facts := view.HostOrZero(v, name).Facts
-	binary, installed := view.LayoutOn(v, name).Binary, facts.Etcd.Version
+	facts := v.HostOrZero(name).Facts
+	binary, installed := v.LayoutOn(name).Binary, facts.Etcd.Version
 	if kept := view.VersionedPath(binary, installed); facts.Programs[kept].Version != installed {
 		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: binary, Path: kept}})
 	}
@@ -81,9 +81,9 @@ func undoBinary(v view.View, name, version string) (acts []plan.Act) {
 func undoWALLink(v view.View, name string, c statedir.Change) []plan.Act {
 	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
 	dataDir := path.Dir(path.Dir(view.PathsInUse(v, name, restored.Values)[0]))
-	link, dirs := member.DefaultWALDir(dataDir), view.HostOrZero(v, name).Facts.Dirs
+	link, dirs := member.DefaultWALDir(dataDir), v.HostOrZero(name).Facts.Dirs
 	work, owner := host.AsidePath(dataDir, "copy"), step.DataDirectory(v, name, dataDir)
-	for _, m := range view.RolloutOn(v, name).Moves {
+	for _, m := range v.RolloutOn(name).Moves {
 		if !isLinkTo(v, name, link, m.To.Path) || !isUnusedCopy(v, name, m.To.Path) {
 			continue
 		}
@@ -101,20 +101,20 @@ func undoWALLink(v view.View, name string, c statedir.Change) []plan.Act {
 
 // isLinkTo reports whether member/wal in a data directory is a symbolic link to another directory.
 func isLinkTo(v view.View, name, link, dir string) bool {
-	isLink := view.WALLinkAt(v, name, link) != "" && dir != link
-	return isLink && view.RealPath(v, name, link) == view.RealPath(v, name, dir)
+	isLink := v.WALLinkAt(name, link) != "" && dir != link
+	return isLink && v.RealPath(name, link) == v.RealPath(name, dir)
 }
 
 // isUnusedCopy reports whether a directory is a rollout's copy that etcd has not written to, and cannot now.
 func isUnusedCopy(v view.View, name, dir string) bool {
-	_, isCopy := view.RolloutOn(v, name).Copied[dir]
+	_, isCopy := v.RolloutOn(name).Copied[dir]
 	isStopped := guard.UnitStopped(name)(v) == nil
-	return isCopy && isStopped && !view.CopyWasUsed(v, name, dir)
+	return isCopy && isStopped && !v.CopyWasUsed(name, dir)
 }
 
 // filesAfterUndo reads a host's settings as a rollback would leave them.
 func filesAfterUndo(v view.View, name string, c statedir.Change) *member.Reader {
-	reader := view.SettingsReaderOn(v, name)
+	reader := v.SettingsReaderOn(name)
 	for _, f := range c.Files {
 		if f.Old.Exists {
 			reader.Assuming(f.Path, f.Old.Content)

@@ -83,7 +83,7 @@ func lastWriteOnC(dir string, at time.Time) Change {
 
 func TestMayLeaveCopy(t *testing.T) {
 	const newDatabase = "/srv/etcd/member/snap"
-	original := view.HostOrZero(Voters(3).View(), C).Facts.Files[config.ConfPath]
+	original := Voters(3).View().HostOrZero(C).Facts.Files[config.ConfPath]
 	c := changeOnC(func(c *statedir.Change) { c.Files = []statedir.ReplacedFile{{Path: config.ConfPath, Old: original}} })
 	copied := copiedOnC(oldDatabase, newDatabase)
 	row := Rows(t, func(v view.View) bool { return mayLeaveCopy(v, C, c) })

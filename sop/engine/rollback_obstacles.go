@@ -92,11 +92,11 @@ func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c
 			minor,
 			plan.CommandLine(v, advice.Downgrade(c.Version))), nil
 	}
-	installed := view.HostOrZero(v, name).Facts.Etcd.Version
+	installed := v.HostOrZero(name).Facts.Etcd.Version
 	if len(v.LivingVoters()) > 0 || view.CompareMinor(installed, c.Version) <= 0 {
 		return "", nil
 	}
-	old := view.VersionedPath(view.LayoutOn(v, name).Binary, c.Version)
+	old := view.VersionedPath(v.LayoutOn(name).Binary, c.Version)
 	result, err := r.observer.TryStart(ctx, v, observe.NextStart{
 		Files:    filesAfterUndo(v, name, c),
 		Program:  old,

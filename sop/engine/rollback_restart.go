@@ -32,7 +32,7 @@ func (r *run) stopWritingToCopy(ctx context.Context, name string, c statedir.Cha
 func mayLeaveCopy(v view.View, name string, c statedir.Change) bool {
 	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
 	present := view.InstallationOn(v, name).Next
-	isMoving := len(view.RolloutOn(v, name).Moves) > 0
+	isMoving := len(v.RolloutOn(name).Moves) > 0
 	keepsPaths := slices.Equal(view.PathsInUse(v, name, restored.Values), view.PathsInUse(v, name, present.Values))
 	if !isMoving || keepsPaths {
 		return false
@@ -63,7 +63,7 @@ func (r *run) restartAfterUndo(ctx context.Context, name string, c *statedir.Cha
 	if err != nil {
 		return v, err
 	}
-	unit := view.UnitName(v, name)
+	unit := v.UnitName(name)
 	restart := plan.On{Host: name, Act: host.Systemctl{Verb: host.Restart, Unit: unit, NoBlock: true}}
 	var acts []plan.Act
 	if guard.UnitLoaded(name)(v) != nil {
@@ -72,7 +72,7 @@ func (r *run) restartAfterUndo(ctx context.Context, name string, c *statedir.Cha
 	if !isServing(v, c.Member) { // systemd's start limit would refuse the restart
 		acts = append(acts, plan.On{Host: name, Act: host.Systemctl{Verb: host.ResetFailed, Unit: unit}})
 	}
-	if view.HostOrZero(v, name).Facts.Units[unit].PID != 0 {
+	if v.HostOrZero(name).Facts.Units[unit].PID != 0 {
 		c.Process = processOn(v, name)
 	}
 	return v, r.applyUndo(ctx, v, name, append(acts, restart)...)

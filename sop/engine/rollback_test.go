@@ -37,7 +37,7 @@ func (appendAndRestart) String() string { return "appendAndRestart" }
 
 func (p appendAndRestart) Plan(v view.View) (pl plan.Plan, err error) {
 	for _, h := range fake.Hosts[:3] {
-		f := view.HostOrZero(v, h).Facts.Files[config.ConfPath]
+		f := v.HostOrZero(h).Facts.Files[config.ConfPath]
 		content := []byte(strings.TrimSuffix(string(f.Content), p.line) + p.line)
 		written := guard.HasContent(h, config.ConfPath, content)
 		if done := plan.All(written, guard.UnitStartedAfter(h, p.since), guard.ConfigLoaded(h)); done(v) != nil {
@@ -177,7 +177,7 @@ func (p writeTLSFiles) Plan(v view.View) (plan.Plan, error) {
 	for _, w := range p {
 		w.Owner, w.Group, w.Mode = "etcd", "etcd", 0o644
 		isWritten := func(v view.View) error {
-			if view.HostOrZero(v, h).Facts.Sums[w.Path] == fmt.Sprintf("%x", sha256.Sum256(w.Content)) {
+			if v.HostOrZero(h).Facts.Sums[w.Path] == fmt.Sprintf("%x", sha256.Sum256(w.Content)) {
 				return nil
 			}
 			return guard.HasContent(h, w.Path, w.Content)(v)

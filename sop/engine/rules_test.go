@@ -114,7 +114,7 @@ func TestWhichEarlierSettingsARollbackStartsWith(t *testing.T) {
 	row := func(situation, setting string, now *Site, want string, edits ...func(*statedir.Change)) {
 		t.Run(situation, func(t *testing.T) {
 			key, _, _ := strings.Cut(setting, " ")
-			present := string(view.HostOrZero(now.View(), C).Facts.Files[config.ConfPath].Content)
+			present := string(now.View().HostOrZero(C).Facts.Files[config.ConfPath].Content)
 			earlier := strings.ReplaceAll(present, "\n"+key, "\n#"+key) + setting + "\n"
 			c := changeOnC(slices.Concat([]func(*statedir.Change){restarts}, edits)...)
 			c.Files = []statedir.ReplacedFile{{Path: config.ConfPath, Old: TextFile(earlier)}}

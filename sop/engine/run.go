@@ -205,7 +205,7 @@ func (r *run) checkReviewed() error {
 
 // warnOfPlan journals the notes of the plan, and some more.
 func (r *run) warnOfPlan(more ...advice.Note) error {
-	notes := slices.Concat(plan.NotesOf(r.plan), plan.WriteNotes(r.view, more...))
+	notes := slices.Concat(r.plan.Notes(), plan.WriteNotes(r.view, more...))
 	for _, group := range advice.GroupNotes(notes) {
 		err := r.record(journal.Record{
 			State:    journal.Warned,
@@ -217,7 +217,7 @@ func (r *run) warnOfPlan(more ...advice.Note) error {
 			return err
 		}
 	}
-	for _, note := range plan.SummarizedWarnings(r.plan) {
+	for _, note := range r.plan.SummarizedWarnings() {
 		if err := r.record(journal.Record{State: journal.Warned, Detail: note, Note: true, Routine: true}); err != nil {
 			return err
 		}
@@ -242,7 +242,7 @@ func (r *run) confirm() (err error) {
 	if r.result.Patch, err = r.plan.Patch(r.view); err != nil {
 		return err
 	}
-	if changes := plan.QuestionOf(r.plan); len(changes) > 0 && r.Ask != nil {
+	if changes := r.plan.Question(); len(changes) > 0 && r.Ask != nil {
 		if err := r.Ask(changes); err != nil {
 			return err
 		}
@@ -275,7 +275,7 @@ func (r *run) lock(ctx context.Context) error {
 // replan observes, plans and guards again while the run holds the lock. Another etcdrill process
 // may have made changes during the wait for confirmation or for the lock.
 func (r *run) replan(ctx context.Context) error {
-	confirmed, answered := r.plan, plan.QuestionOf(r.plan)
+	confirmed, answered := r.plan, r.plan.Question()
 	r.observer.Run().Inventory.Store(nil) // the user may have changed it too
 	if err := r.observeUnderLock(ctx); err != nil {
 		return err
@@ -336,7 +336,7 @@ func (r *run) checkConfirmed(confirmed plan.Plan) error {
 
 // checkAnswered returns ErrPlanChanged if the plan has other changes than the user was asked about.
 func (r *run) checkAnswered(answered []string) error {
-	if r.Ask == nil || slices.Equal(answered, plan.QuestionOf(r.plan)) {
+	if r.Ask == nil || slices.Equal(answered, r.plan.Question()) {
 		return nil
 	}
 	return fmt.Errorf("%w during the wait for the answer or for the lock", ErrPlanChanged)

@@ -84,7 +84,7 @@ func (r *run) waitForSafeguard(ctx context.Context, s plan.Safeguard, v view.Vie
 // refusal returns the refusal of s, which is one of needs.
 func (r *run) refusal(s plan.Safeguard, why error, needs []plan.Safeguard, v view.View) error {
 	if r.actedAt.IsZero() { // the plan's safeguards and those of its first change are one check to the user
-		needs = slices.Concat(needs, plan.FirstCheck(r.plan, v))
+		needs = slices.Concat(needs, r.plan.FirstCheck(v))
 	}
 	return plan.RefusalOfCheck(s, why, needs, v, r.Waive)
 }
@@ -155,7 +155,7 @@ func (r *run) guardFirstChange(ctx context.Context) error {
 		return err
 	}
 	// Reachability between the hosts was probed before the wait. A new member may have started since.
-	scope := fact.Scope(r.about(s.Host), fact.OtherHosts(plan.OtherHostsOf(s)...), fact.MemberHosts, fact.PeerLinks)
+	scope := fact.Scope(r.about(s.Host), fact.OtherHosts(s.OtherHosts()...), fact.MemberHosts, fact.PeerLinks)
 	if err := r.look(ctx, scope); err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ type partRunner struct {
 
 // runParts leaves the run with the result of the last part, and with what all parts have left to the user.
 func (r *run) runParts(ctx context.Context) error {
-	grouped := advice.NoteTexts(plan.NotesOf(r.plan))
+	grouped := advice.NoteTexts(r.plan.Notes())
 	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.Warnings, grouped)}
 	r.result.Patch = ""
 	err := r.sequence.RunParts(ctx, r.view, parts)

@@ -55,10 +55,10 @@ func (r *run) asSetback(s plan.Step, failed error) error {
 	if !s.HasAlternative {
 		return failed
 	}
-	if s.Host != "" && (errors.Is(failed, host.ErrUnreachable) || !view.HostOrZero(r.view, s.Host).Reachable()) {
+	if s.Host != "" && (errors.Is(failed, host.ErrUnreachable) || !r.view.HostOrZero(s.Host).Reachable()) {
 		return r.onFirstFailure(view.Attempt{Host: s.Host}, failed) // the step may work when that host is back
 	}
-	return r.onFirstFailure(plan.AttemptOf(s), failed)
+	return r.onFirstFailure(s.Attempt(), failed)
 }
 
 func (s *runState) onFirstFailure(attempt view.Attempt, failed error) error {

@@ -28,7 +28,7 @@ func (r *run) awaitHostsAtRisk(ctx context.Context, v view.View, except []string
 	scope := r.scope(r.subjects(), fact.OtherHosts(names...), fact.MembersAsBefore)
 	rec := journal.Record{Title: "wait for silent hosts"}
 	now, err := waiter.waitUntil(ctx, rec, r.answersOrStaysSilent(names...), 2*r.observer.SilenceLimit(), scope, v)
-	return slices.DeleteFunc(names, func(name string) bool { return !view.HostOrZero(now, name).Reachable() }), err
+	return slices.DeleteFunc(names, func(name string) bool { return !now.HostOrZero(name).Reachable() }), err
 }
 
 // hostsAtRisk returns every silent host if the plan loses something that the user has to confirm.
@@ -53,7 +53,7 @@ func (r *run) answersOrStaysSilent(names ...string) plan.Condition {
 	return func(v view.View) (why error) {
 		limit := r.observer.SilenceLimit()
 		for _, name := range names {
-			if view.HostOrZero(v, name).Reachable() {
+			if v.HostOrZero(name).Reachable() {
 				return nil
 			}
 			if silence, wasSilent := r.observer.SilentFor(name); wasSilent && silence < limit {
@@ -67,7 +67,7 @@ func (r *run) answersOrStaysSilent(names ...string) plan.Condition {
 // fallenSilent returns the hosts that were reachable in v, and are not in now.
 func fallenSilent(v, now view.View) (names []string) {
 	for _, h := range v.Hosts {
-		if h.Reachable() && !view.HostOrZero(now, h.Name).Reachable() {
+		if h.Reachable() && !now.HostOrZero(h.Name).Reachable() {
 			names = append(names, h.Name)
 		}
 	}

@@ -79,7 +79,7 @@ func snapshotFromBackend(ctx context.Context, s *observe.Observer, a plan.BringS
 func pickSnapshotSource(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View) (view.Look, error) {
 	if a.Only {
 		l := view.ReportOn(v, a.From)
-		isAllowed := plan.DonorChosen(a) || view.IsServingVoter(v, a.From)
+		isAllowed := plan.DonorChosen(a) || v.IsServingVoter(a.From)
 		if !l.Answers() || !isAllowed {
 			return view.Look{}, fmt.Errorf("save snapshot: the member on %s no longer answers", a.From)
 		}

@@ -72,7 +72,7 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 // condition of an action nor its safeguards could then decide whether it is needed.
 func (r *run) awaitKeys(ctx context.Context, s numberedStep, scope view.Scope) error {
 	areRead := func(v view.View) error {
-		if !view.HasReadPauseOf(v, s.Step.Prefix) {
+		if !v.HasReadPauseOf(s.Step.Prefix) {
 			return recovery.ErrKeysUnread
 		}
 		return nil
@@ -88,8 +88,8 @@ func (r *run) awaitKeys(ctx context.Context, s numberedStep, scope view.Scope) e
 // run. Its steps would otherwise be skipped or refused, although that host may only be overloaded.
 func (r *run) slowHostsAnswer(s numberedStep) plan.Condition {
 	return func(v view.View) error {
-		at := slices.IndexFunc(plan.OtherHostsOf(s.Step), func(name string) bool {
-			return view.HostOrZero(r.result.View, name).Reachable() && !view.HostOrZero(v, name).Reachable()
+		at := slices.IndexFunc(s.Step.OtherHosts(), func(name string) bool {
+			return r.result.View.HostOrZero(name).Reachable() && !v.HostOrZero(name).Reachable()
 		})
 		if at < 0 || !s.Step.Independent {
 			r.silentSince = time.Time{}
@@ -102,7 +102,7 @@ func (r *run) slowHostsAnswer(s numberedStep) plan.Condition {
 		if r.observer.Now().Sub(r.silentSince) >= r.observer.Deadlines[plan.Starting]/2 {
 			return nil // the safeguards report it
 		}
-		return fmt.Errorf("%s does not answer", plan.OtherHostsOf(s.Step)[at])
+		return fmt.Errorf("%s does not answer", s.Step.OtherHosts()[at])
 	}
 }
 

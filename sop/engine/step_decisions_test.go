@@ -92,8 +92,8 @@ func TestStepBeginsWithAPartialObservation(t *testing.T) {
 	r := newStubRun(t, Voters(3).View())
 	mkdir := stepOf(onC(host.MakeDir{Path: DataDir}))
 	require.NotNil(t, r.scopesOf(mkdir).before.Glimpse)
-	require.False(t, r.scopesOf(plan.Reading(mkdir, fact.OtherHosts(B))).partly, "it reads another host")
-	require.Nil(t, r.scopesOf(plan.Reading(mkdir, fact.Ports)).before.Glimpse, "it reads the ports")
+	require.False(t, r.scopesOf(mkdir.Reading(fact.OtherHosts(B))).partly, "it reads another host")
+	require.Nil(t, r.scopesOf(mkdir.Reading(fact.Ports)).before.Glimpse, "it reads the ports")
 }
 
 func TestWhenAStepObservesAgain(t *testing.T) {

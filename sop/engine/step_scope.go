@@ -113,9 +113,9 @@ func (r *run) isFresh(scope view.Scope, partly bool) bool {
 		return false
 	}
 	isOutdated := func(name string) bool {
-		h := view.HostOrZero(r.view, name)
+		h := r.view.HostOrZero(name)
 		if partly {
-			return !r.isAfterLastChange(view.LastObserved(h))
+			return !r.isAfterLastChange(h.LastObserved())
 		}
 		return !r.isAfterLastChange(h.Taken)
 	}
@@ -142,6 +142,6 @@ func nextHasSafeguards(all []numberedStep, name string, v view.View) bool {
 // needsOnlyBasicView reports whether a step needs only what every observation contains.
 func needsOnlyBasicView(s plan.Step) bool {
 	reads := fact.Scope(plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
-	readsOthers := len(plan.OtherHostsOf(s)) > 0 || plan.TraitsOfAction(s.Act).ChangesMembership
+	readsOthers := len(s.OtherHosts()) > 0 || plan.TraitsOfAction(s.Act).ChangesMembership
 	return !fact.IsCostly(reads) && !readsOthers && s.Rest == 0
 }

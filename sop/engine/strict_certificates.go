@@ -170,7 +170,7 @@ func (r *run) patronisAcceptCerts(ctx context.Context, v view.View) []plan.Safeg
 func patronisWithTLS(v view.View) (hosts []string, instances map[string][]clients.PatroniInstance) {
 	instances = map[string][]clients.PatroniInstance{}
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			mayUseTLS := i.Etcd.TLS || i.Etcd.CA != "" || i.Unreadable != nil
 			if mayUseTLS && plan.InstanceMayUseCluster(v, h, i) {
 				instances[h.Name] = append(instances[h.Name], i)

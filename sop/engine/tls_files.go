@@ -18,7 +18,7 @@ import (
 
 // renderTLS is render for a TLS file, with the default owner and mode.
 func renderTLS(s *observe.Observer, a plan.Install, v view.View) (_ host.WriteFile, err error) {
-	o := view.LayoutOn(v, a.Host).Place(view.DefaultOwnedFile(a.File))
+	o := v.LayoutOn(a.Host).Place(view.DefaultOwnedFile(a.File))
 	w := host.WriteFile{Path: plan.InstallPath(a), Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: o.Secret}
 	if a.File != view.ServerKey {
 		w.Content, err = guard.WantedTLSContent(v, a)
@@ -63,7 +63,7 @@ func prepareTLSWrite(ctx context.Context, s *observe.Observer, a plan.Act, w hos
 
 // readTLSFile returns a file from the View, or from its host if it is a key.
 func readTLSFile(ctx context.Context, s *observe.Observer, v view.View, name, file string) (host.File, error) {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	f, known := h.Facts.Files[file]
 	if _, exists := h.Facts.Sums[file]; !known && (exists || !slices.Contains(h.LastQuestion.Sums, file)) {
 		facts, err := s.QueryHost(ctx, v, name, host.Question{Files: []string{file}})
@@ -83,14 +83,14 @@ func readTLSFile(ctx context.Context, s *observe.Observer, v view.View, name, fi
 func siblingOwnership(ctx context.Context, s *observe.Observer, v view.View, a plan.Install) (host.File, error) {
 	for _, p := range guard.InstalledPair(v, a).Siblings(v) {
 		f, err := readTLSFile(ctx, s, v, p.Host, map[view.File]string{
-			view.CACert:     view.LayoutOn(v, p.Host).CA,
+			view.CACert:     v.LayoutOn(p.Host).CA,
 			view.ServerCert: p.Cert,
 			view.ServerKey:  p.Key,
 		}[a.File])
 		if err != nil || !f.Exists {
 			continue // another sibling will do
 		}
-		user := view.LayoutOn(v, a.Host).User
+		user := v.LayoutOn(a.Host).User
 		if f, err = withLocalAccounts(ctx, s, v, a.Host, f); err != nil {
 			return host.File{}, err
 		}
@@ -104,7 +104,7 @@ func siblingOwnership(ctx context.Context, s *observe.Observer, v view.View, a p
 
 // withLocalAccounts puts etcd's user in place of an owner or a group that a host lacks.
 func withLocalAccounts(ctx context.Context, s *observe.Observer, v view.View, name string, f host.File) (host.File, error) {
-	user := view.LayoutOn(v, name).User
+	user := v.LayoutOn(name).User
 	isOnEveryHost := func(account string) bool { return account == "root" || account == user }
 	if isOnEveryHost(f.Owner) && isOnEveryHost(f.Group) {
 		return f, nil
@@ -121,7 +121,7 @@ func withLocalAccounts(ctx context.Context, s *observe.Observer, v view.View, na
 
 // makeTLSDir creates the directory of a separate pair, which the layout does not list.
 func makeTLSDir(ctx context.Context, s *observe.Observer, v view.View, a plan.Install) error {
-	dir, l := path.Dir(plan.InstallPath(a)), view.LayoutOn(v, a.Host)
+	dir, l := path.Dir(plan.InstallPath(a)), v.LayoutOn(a.Host)
 	if dir == l.OwnDir() || slices.Contains(l.Dirs(), dir) {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 // executeTracked executes the action of a step between the calls of its Tracker. finish is for after the next
 // kill point, and returns the error of the action or of its record.
 func (r *run) executeTracked(ctx context.Context, s plan.Step, v view.View) (answer string, finish func() error) {
-	tracker := plan.TrackerOf(s)
+	tracker := s.Tracker()
 	if tracker.Begin != nil {
 		if err := tracker.Begin(ctx, v); err != nil {
 			return "", func() error { return err }

@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
-	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A directive excuses only a file to which it may give access, and the plan then names it.
@@ -35,7 +34,7 @@ func TestDirectivesAndAnUnreadableKey(t *testing.T) {
 				name, restart := fake.Hosts[1], procedure.Restart{Since: time.Now()}
 				g.PutFile(name, fake.TestDropIn, "[Service]\n"+c.unit+"\n")
 				g.OnHost(name, host.Systemctl{Verb: host.DaemonReload})
-				require.Empty(t, view.RestartCheckOf(g.Examine(), name).Unchecked, "the user can open every file")
+				require.Empty(t, g.Examine().RestartCheckOf(name).Unchecked, "the user can open every file")
 
 				key := g.World.Machines[name].Files[config.ServerKeyPath]
 				key.Owner, key.Group = "root", "root"

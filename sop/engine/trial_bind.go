@@ -30,7 +30,7 @@ func (r *run) tryBindsBefore(ctx context.Context, a plan.Act) error {
 
 func isReadyToJoin(v view.View, name string) bool {
 	_, listed := v.At(name)
-	return !listed && view.HostOrZero(v, name).Facts.Etcd.Version != ""
+	return !listed && v.HostOrZero(name).Facts.Etcd.Version != ""
 }
 
 func (r *run) tryBind(ctx context.Context, name string) error {

@@ -33,7 +33,7 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 	}
 	e := effectsOf(pl)
 	keepsCluster := !e.noCluster && !e.createsCluster
-	keepsMember := !slices.Contains(e.removed, on.Host) && !view.HasUnusedCluster(v, on.Host)
+	keepsMember := !slices.Contains(e.removed, on.Host) && !v.HasUnusedCluster(on.Host)
 	if !keepsCluster || !keepsMember {
 		return observe.NextStart{}, false
 	}
@@ -62,7 +62,7 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 
 // presentStart is the start of etcd with what is on a host now.
 func presentStart(v view.View, name string) observe.NextStart {
-	return observe.NextStart{Files: view.SettingsReaderOn(v, name), Program: view.LayoutOn(v, name).Binary}
+	return observe.NextStart{Files: v.SettingsReaderOn(name), Program: v.LayoutOn(name).Binary}
 }
 
 // tryStartBefore makes the trial start that an action needs. A trial takes time, so it then queries the
@@ -94,7 +94,7 @@ func (r *run) tryPendingChanges(ctx context.Context, v view.View) (_ view.View, 
 // tryStart makes a trial start for a running member, unless that has started with the same files.
 func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart) (tried bool, err error) {
 	name := next.Files.Host
-	unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]
+	unit := v.HostOrZero(name).Facts.Units[v.UnitName(name)]
 	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
 		return false, nil
 	}
@@ -146,7 +146,7 @@ func (r *run) needsTrialWithData(v view.View, name, version string) bool {
 // hasNewerFiles reports whether a file of a member has changed since its process started.
 func hasNewerFiles(v view.View, name string) bool {
 	for file := range filesOfMember(v, name) {
-		if view.ChangedSinceStart(v, name, file) {
+		if v.ChangedSinceStart(name, file) {
 			return true
 		}
 	}

@@ -115,7 +115,7 @@ func TestOwnProcedureSeesItsOwnFile(t *testing.T) {
 		name := fake.Hosts[1]
 		write := host.WriteFile{Path: markerFile, Content: []byte("on"), Owner: "root", Group: "root", Mode: 0o644}
 		isMarked := func(v view.View) error {
-			if !view.HostOrZero(v, name).Facts.Files[markerFile].Exists {
+			if !v.HostOrZero(name).Facts.Files[markerFile].Exists {
 				return errors.New("no marker")
 			}
 			return nil

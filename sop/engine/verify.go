@@ -41,7 +41,7 @@ func (r *run) verify(ctx context.Context, before view.View) error {
 
 // finalScope is what verify observes. It repeats the probes because of which a step may have been skipped.
 func (r *run) finalScope() view.Scope {
-	probesClients := func(s plan.Step) bool { return view.ProbesClients(fact.Scope(plan.StepReads(s))) }
+	probesClients := func(s plan.Step) bool { return fact.Scope(plan.StepReads(s)).ProbesClients() }
 	return r.scope(
 		r.subjects(),
 		fact.EveryHost,

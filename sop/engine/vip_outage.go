@@ -45,7 +45,7 @@ func (r *run) lostVIPs(ctx context.Context) (changes []health.PostgresChange) {
 	before := r.watch.before
 	settled := r.observer.Now().Add(vipReactionTime)
 	for _, vip := range step.VIPsThatNeedQuorum(before) {
-		if !view.HasAddress(before, vip.Host, vip.IP) {
+		if !before.HasAddress(vip.Host, vip.IP) {
 			continue
 		}
 		if wait.Sleep(ctx, settled.Sub(r.observer.Now())) != nil { // only time shows that a VIP stays

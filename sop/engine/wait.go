@@ -90,8 +90,8 @@ const waitRecordInterval = 5 * time.Second
 // pollScope leaves out the host of a wait for etcd if it was just observed. Asking a member costs
 // far less than asking systemd, which takes processor time from an etcd that is starting.
 func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
-	h := view.HostOrZero(v, scope.Host)
-	observed := view.LastObserved(h)
+	h := v.HostOrZero(scope.Host)
+	observed := h.LastObserved()
 	isRecent := observed.After(r.actedAt) && r.observer.Now().Sub(observed) < maxPollDelay
 	if scope.PollsMembers && h.Reachable() && isRecent {
 		return fact.Add(scope, fact.NoHost)

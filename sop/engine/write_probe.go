@@ -97,5 +97,5 @@ func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, wa
 // no other removal happens during an alarm.
 func removesVoter(v view.View, a plan.Act) (name string, costs bool) {
 	m, removes := voterRemovedBy(v, a)
-	return plan.HostOfAct(a), removes && view.CountsForQuorum(v, m) && len(v.Alarms()) == 0
+	return plan.HostOfAct(a), removes && v.CountsForQuorum(m) && len(v.Alarms()) == 0
 }

@@ -26,7 +26,7 @@ func (s *Observer) findAbandonedData(ctx context.Context, v view.View) view.View
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
 	defer stop()
-	states := view.MemberStatesWhere(v, func(m view.MemberState) bool { return m.Alive && m.Reachable })
+	states := v.MemberStatesWhere(func(m view.MemberState) bool { return m.Alive && m.Reachable })
 	byHost, problems := make([][]copies.Copy, len(states)), make([]error, len(states))
 	read := func(i int) { byHost[i], problems[i] = s.readUnusedData(ctx, v, states[i]) }
 	s.ForEachHost(ctx, len(states), read, read)

@@ -107,7 +107,7 @@ func (s *Observer) readRecordsOfClients(a *view.AdminView) {
 		a.Clients = s.StateDir().ReadClientRecord()
 		return
 	}
-	a.LastSeed = view.LastSeed(s.focus.Site.Admin)
+	a.LastSeed = s.focus.Site.Admin.LastSeed
 	a.Clients = s.StateDir().WithClientUpdates(s.focus.Site.Admin.Clients, view.HostNames(s.LastObservation()))
 }
 

@@ -48,9 +48,9 @@ func (s *Observer) observeCerts(ctx context.Context, v *view.View, scope view.Sc
 		q = member.Extend(&h.LastQuestion, q)
 		certFiles := q.Files
 		// A path that was edited under a running member may name another certificate's key.
-		wasEdited := scope.ProbesLinks && view.ChangedSinceStart(*v, h.Name, view.LayoutOn(*v, h.Name).Conf)
-		isGiven := a.External && !view.HasOwnTLSFiles(*v, h.Name) && scope.Reach
-		needsKeys := v.Recovering || view.IsRebuilt(*v, h.Name) || scope.Serving || wasEdited || isGiven
+		wasEdited := scope.ProbesLinks && v.ChangedSinceStart(h.Name, v.LayoutOn(h.Name).Conf)
+		isGiven := a.External && !v.HasOwnTLSFiles(h.Name) && scope.Reach
+		needsKeys := v.Recovering || v.IsRebuilt(h.Name) || scope.Serving || wasEdited || isGiven
 		var keys []string
 		for _, p := range pairs {
 			sum := h.Facts.Sums[p.Key]
@@ -83,7 +83,7 @@ func (s *Observer) observeCerts(ctx context.Context, v *view.View, scope view.Sc
 
 // addCertQueries adds the pairs that the last observation found to q, which saves a round trip.
 func addCertQueries(q *host.Question, name string, last view.View) {
-	if view.HostOrZero(last, name).Facts.Clock.IsZero() {
+	if last.HostOrZero(name).Facts.Clock.IsZero() {
 		return
 	}
 	for _, p := range view.PlannedPairs(last, name) {

@@ -18,7 +18,7 @@ func (s *Observer) probeConnections(ctx context.Context, v *view.View, scope vie
 	}
 	var inScope []*view.HostView
 	for i, h := range v.Hosts {
-		isNew := scope.Reach && (!h.Taken.Before(v.Taken) || scope.Fill && !view.ConnectionsWork(h))
+		isNew := scope.Reach && (!h.Taken.Before(v.Taken) || scope.Fill && !h.ConnectionsWork())
 		if h.Reachable() && (isNew || scope.Shake && h.Name == scope.Host) {
 			inScope = append(inScope, &v.Hosts[i])
 		}
@@ -82,7 +82,7 @@ func (s *Observer) probeLogins(ctx context.Context, v, last view.View, scope vie
 		a.Logins = was.Logins
 		return
 	}
-	for _, p := range view.ClientProbes(s.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}))) {
+	for _, p := range s.ProbeClients(ctx, v, view.Scope{}.ProbeClients()).ClientProbes() {
 		key := plan.ClientCredentials{Host: p.Host, Path: p.File}.Key()
 		if p.Denied || p.Outcome == probe.Accepted && a.Logins[key] == "" {
 			a.Logins[key] = p.Reason

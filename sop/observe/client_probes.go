@@ -26,7 +26,7 @@ type plannedProbe struct {
 
 // ProbeClients returns v with the probes that the scope asks for.
 func (s *Observer) ProbeClients(ctx context.Context, v view.View, scope view.Scope) view.View {
-	if !view.ProbesClients(scope) {
+	if !scope.ProbesClients() {
 		return v
 	}
 	var byHost [][]plannedProbe
@@ -145,13 +145,13 @@ func planProbes(v view.View, h view.HostView, c clients.Client, scope view.Scope
 	a, assumed := ClientAccess(v, h, c)
 	switch {
 	case listsAnyMember(v, h.Name, a.Endpoints):
-	case !view.IsBehindProxy(h, c.Path):
+	case !h.IsBehindProxy(c.Path):
 		return nil
-	case view.ProbesMember(scope, ""): // a proxy may lead to any member
+	case scope.ProbesMember(""): // a proxy may lead to any member
 		all = planProxyProbes(v, h, c, a)
 	}
 	for _, m := range v.Voters() {
-		if !view.ProbesMember(scope, v.HostOf(m)) {
+		if !scope.ProbesMember(v.HostOf(m)) {
 			continue
 		}
 		for _, url := range urlsUsedFor(v, h.Name, a, m) {
@@ -211,5 +211,5 @@ func urlsUsedFor(v view.View, on string, a clients.Access, m view.Member) (urls 
 // isIdle reports whether a client neither runs nor starts at boot. A host's only Patroni may be
 // started in a way that cannot be seen.
 func isIdle(h view.HostView, c clients.Client) bool {
-	return !view.RunsClient(h, c) && h.Facts.Units[c.Unit].Enabled != "enabled" && (c.Unit != "" || c != view.PatroniClient(h))
+	return !h.RunsClient(c) && h.Facts.Units[c.Unit].Enabled != "enabled" && (c.Unit != "" || c != h.PatroniClient())
 }

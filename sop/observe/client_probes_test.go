@@ -22,7 +22,7 @@ func probeOutcomes(g *fake.Rig, op *fake.Operator, scope view.Scope) map[string]
 	v, err := op.Site.Observe(g.T.Context(), scope)
 	require.NoError(g.T, err)
 	counts := map[string]int{}
-	for _, p := range view.ClientProbes(v) {
+	for _, p := range v.ClientProbes() {
 		counts[fmt.Sprint(p.Kind, " ", p.Outcome)]++
 		require.NotContains(g.T, fmt.Sprint(p), "hush")
 	}
@@ -60,7 +60,7 @@ func TestClientProbes(t *testing.T) {
 				c.change(g)
 				op := g.Operator()
 				op.User = view.RootName
-				require.Equal(t, c.want, probeOutcomes(g, op, view.ProbeClients(view.Scope{AllHosts: true})))
+				require.Equal(t, c.want, probeOutcomes(g, op, view.Scope{AllHosts: true}.ProbeClients()))
 			})
 		})
 	}
@@ -71,12 +71,12 @@ func TestClientProbesFollowTheScope(t *testing.T) {
 		g.WithClients(3)
 		op := g.Operator()
 		require.Empty(t, probeOutcomes(g, op, view.Scope{AllHosts: true}))
-		require.Equal(t, map[string]int{"patroni accepted": 2, "vip-manager accepted": 2}, probeOutcomes(g, op, view.ProbeClients(view.Scope{}, fake.Hosts[1])))
+		require.Equal(t, map[string]int{"patroni accepted": 2, "vip-manager accepted": 2}, probeOutcomes(g, op, view.Scope{}.ProbeClients(fake.Hosts[1])))
 		require.Empty(t, probeOutcomes(g, op, view.Scope{}), "results are not carried over")
 
 		op = g.Operator()
 		op.Plain = true
-		require.Equal(t, map[string]int{"patroni not checked": 6, "vip-manager not checked": 6}, probeOutcomes(g, op, view.ProbeClients(view.Scope{AllHosts: true})))
+		require.Equal(t, map[string]int{"patroni not checked": 6, "vip-manager not checked": 6}, probeOutcomes(g, op, view.Scope{AllHosts: true}.ProbeClients()))
 	})
 }
 
@@ -99,7 +99,7 @@ func probeManyClients(g *fake.Rig, n int) func() int {
 	g.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-test": fake.PgHosts}))
 	v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{AllHosts: true})
 	require.NoError(g.T, err)
-	client := view.HostOrZero(v, fake.PgHosts[0])
+	client := v.HostOrZero(fake.PgHosts[0])
 
 	site := withManyClients(g, n, func() error { return host.ErrUnreachable }).Site
 	v, err = site.Observe(g.T.Context(), view.Scope{AllHosts: true})
@@ -113,7 +113,7 @@ func probeManyClients(g *fake.Rig, n int) func() int {
 	site = g.Operator().Site
 	site.Hosts = func(inventory.Host) (host.Host, error) { return acceptingHost{requests: &requests}, nil }
 	return func() int {
-		site.ProbeClients(g.T.Context(), v, view.ProbeClients(view.Scope{}))
+		site.ProbeClients(g.T.Context(), v, view.Scope{}.ProbeClients())
 		return int(requests.Swap(0))
 	}
 }

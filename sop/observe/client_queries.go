@@ -35,7 +35,7 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 			q.Programs = append(q.Programs, config.EtcdctlPath)
 		}
 		if wanted && (full || scope.Ports) {
-			q.Programs = append(q.Programs, view.ToolPath(v, spec.Name, "etcdutl"))
+			q.Programs = append(q.Programs, v.ToolPath(spec.Name, "etcdutl"))
 		}
 	}
 	known.Name = spec.Name

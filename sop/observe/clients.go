@@ -43,13 +43,13 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
 		}
 	}
-	if _, listed := v.Wanted.PostgresOn(h.Name); listed || view.HasPostgres(h) {
-		pages := []string{view.PatroniRESTURL(v, h, "patroni")} // readPatroniPages asks for the other pages
-		for _, i := range view.PatroniInstances(h) {
+	if _, listed := v.Wanted.PostgresOn(h.Name); listed || h.HasPostgres() {
+		pages := []string{v.PatroniRESTURL(h, "patroni")} // readPatroniPages asks for the other pages
+		for _, i := range h.PatroniInstances() {
 			pages = append(pages, view.InstanceURL(v, h, i, "patroni"))
 		}
 		member.Extend(&need, view.PatroniQuestion(v, h, pages...))
-		if view.ReadsPostgresData(v) {
+		if v.ReadsPostgresData {
 			askPostgresData(&need, h)
 		}
 		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
@@ -81,11 +81,11 @@ func hasHostName(endpoint string) bool {
 
 // findClients completes the observation of a host with its clients.
 func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View) view.HostView {
-	known := view.HostOrZero(last, h.Name)
+	known := last.HostOrZero(h.Name)
 	search := needsClientSearch(scope, known)
 	h.FoundClients = known.FoundClients
 	h.Routes = known.Routes
-	if !search && view.HasPostgres(h) {
+	if !search && h.HasPostgres() {
 		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
 		if q := clients.RestartedPatroniQuestion(h.Facts, h.FoundClients); len(q.Processes) > 0 {
 			listed, err := on.Look(ctx, q)
@@ -118,7 +118,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	}
 	h.PatroniClusterReadAt = known.PatroniClusterReadAt
 	h.PatroniLastLoop = known.PatroniLastLoop
-	m, err := dcs.ParseReport(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body)
+	m, err := dcs.ParseReport(h.Facts.HTTP[v.PatroniRESTURL(h, "patroni")].Body)
 	if err == nil && health.ReportedAfter(h, m.LastSeen, h.PatroniClusterReadAt) {
 		h.PatroniLastLoop = m.LastSeen
 	}

@@ -154,7 +154,7 @@ func TestClientsFoundOnAFormerHost(t *testing.T) {
 
 		delete(g.World.Machines[fake.Hosts[0]].Files, config.PatroniPath)
 		g.Must(procedure.ReloadConfig{})
-		require.Empty(t, view.FormerHosts(g.LookAtHosts()))
+		require.Empty(t, g.LookAtHosts().FormerHosts())
 	})
 }
 

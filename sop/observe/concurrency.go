@@ -77,7 +77,7 @@ func (s *Observer) ForEachHost(ctx context.Context, n int, look, skip func(i int
 // awaitTurnOn lets one inspection at a time onto a host with several instances. Their lanes each read all of
 // them, and together they would run into their timeouts again and again. A silent host has no instances.
 func (s *Observer) awaitTurnOn(h view.HostView) (leave func()) {
-	if len(view.PatroniInstances(h)) < 2 {
+	if len(h.PatroniInstances()) < 2 {
 		return func() {}
 	}
 	stored, _ := s.hostTurns.LoadOrStore(h.Name, make(parallel.Semaphore, 1))

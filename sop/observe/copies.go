@@ -64,7 +64,7 @@ func (s *Observer) SurveyCopies(ctx context.Context, v view.View) view.View {
 func needsDatabases(v view.View, found *view.CopySurvey) bool {
 	id := health.ClassifyOutage(v).ID()
 	copyToChoose := id == health.SplitCluster || id == health.MajorityLost || id == health.AddressesChanged ||
-		view.LostHistoryEvidence(v) != ""
+		v.LostHistoryEvidence() != ""
 	severalSurvivors := !v.Linear && len(v.Survivors()) > 1 // only snapshot -survivors reads these logs
 	ownerUnknown := slices.ContainsFunc(found.OnHosts, func(c copies.Copy) bool { return c.Cluster == 0 })
 	return copyToChoose || severalSurvivors || ownerUnknown || !v.Exists() && needsStoredMembers(v, id)
@@ -73,12 +73,12 @@ func needsDatabases(v view.View, found *view.CopySurvey) bool {
 // needsStoredMembers reports whether the member lists on disk may decide if a cluster that does
 // not answer can start.
 func needsStoredMembers(v view.View, outageID string) bool {
-	waiting := view.MemberStatesWhere(v, view.MemberState.WaitsForQuorum)
-	lost := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable || s.HasLostData() })
+	waiting := v.MemberStatesWhere(view.MemberState.WaitsForQuorum)
+	lost := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Reachable || s.HasLostData() })
 	incomplete := len(health.StrayHosts(v))+len(lost) > 0
 	single := len(v.Wanted.Hosts) == 1 // a voter that was added by hand would leave it no quorum
 	mayStart := outageID == health.QuorumLost || outageID == health.ClusterStopped
-	mayHaveMoved := func(h inventory.Host) bool { return view.AdvertisesLostAddress(v, h.Name) }
+	mayHaveMoved := func(h inventory.Host) bool { return v.AdvertisesLostAddress(h.Name) }
 	return len(waiting) > 0 || (mayStart && (incomplete || single)) || slices.ContainsFunc(v.Wanted.Hosts, mayHaveMoved)
 }
 
@@ -188,7 +188,7 @@ func (s *Observer) hashRecent(ctx context.Context, v view.View, running []*copie
 // hashAtCommonRevision hashes some voters at the newest revision that all of them have.
 func (s *Observer) hashAtCommonRevision(ctx context.Context, v view.View, voters []*copies.Copy) {
 	cheap := len(v.Versions()) == 1 && !slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.DBUsed > MaxRecentHashSize })
-	corrupt := slices.ContainsFunc(v.Looks, view.HasCorruptAlarm) // there are no writes to delay
+	corrupt := slices.ContainsFunc(v.Looks, view.Look.HasCorruptAlarm) // there are no writes to delay
 	if len(voters) < 2 || !cheap && !corrupt {
 		return
 	}
@@ -199,7 +199,7 @@ func (s *Observer) hashAtCommonRevision(ctx context.Context, v view.View, voters
 	// A member that has lost writes must not keep the others from being compared in full.
 	members := view.RunningCopies(v)
 	voters = slices.DeleteFunc(voters, func(c *copies.Copy) bool {
-		return copies.Outvoting(*c, members, view.Quorum(view.ClusterSize(v))) != nil
+		return copies.Outvoting(*c, members, view.Quorum(v.ClusterSize())) != nil
 	})
 	revision := int64(math.MaxInt64)
 	for _, c := range voters {

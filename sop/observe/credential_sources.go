@@ -89,7 +89,7 @@ func FetchCredentials(sources []advice.CredentialSource, dir pki.Dir, client boo
 func credentialsOnHosts(v view.View) (where advice.Text, commands []advice.Command) {
 	var sources []advice.CredentialSource
 	for _, name := range guard.ReachableHostNames(v) {
-		sources = append(sources, advice.CredentialSource{Host: name, Installation: view.InstallationOn(v, name), Facts: view.HostOrZero(v, name).Facts})
+		sources = append(sources, advice.CredentialSource{Host: name, Installation: view.InstallationOn(v, name), Facts: v.HostOrZero(name).Facts})
 	}
 	return FetchCredentials(sources, v.Admin.PKIDir, !v.Exists())
 }

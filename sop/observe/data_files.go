@@ -31,7 +31,7 @@ func (s *Observer) walSegments(ctx context.Context, v view.View, name string) (h
 	if err != nil {
 		return nil, nil, err
 	}
-	known := view.HostOrZero(v, name)
+	known := v.HostOrZero(name)
 	names := walNames(v.Spec(name), known.Facts)
 	if len(names) == 0 || s.Now().Sub(known.Taken) > maxFactAge { // etcd adds and deletes segments
 		var facts host.Facts
@@ -65,7 +65,7 @@ func (s *Observer) readLogs(ctx context.Context, v view.View, found *view.CopySu
 	allInDoubt := (anyDown && !v.Linear) || view.DisagreeOnWhoServed(v)
 	var wg sync.WaitGroup
 	for i := range read {
-		c, hv := &read[i], view.HostOrZero(v, read[i].Host)
+		c, hv := &read[i], v.HostOrZero(read[i].Host)
 		doubted := c.Cluster != 0 && hasDoubtfulData(v, c.Host)
 		if c.Kind == copies.Running {
 			doubted = c.Cluster == v.ClusterID() && (outside(*c) || len(copies.Conflicting(*c, members)) > 0 || allInDoubt)
@@ -88,11 +88,11 @@ func (s *Observer) readLogs(ctx context.Context, v view.View, found *view.CopySu
 // runs beside the serving cluster may have been forced to go on alone, at an address that is not known.
 func hasDoubtfulData(v view.View, name string) bool {
 	isSilentMember := v.Linear && view.IsMembersHost(v, name)
-	return isSilentMember || !isActive(v, name) || view.AdvertisesLostAddress(v, name)
+	return isSilentMember || !isActive(v, name) || v.AdvertisesLostAddress(name)
 }
 
 func isActive(v view.View, name string) bool {
-	return view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active == "active"
+	return v.HostOrZero(name).Facts.Units[v.UnitName(name)].Active == "active"
 }
 
 func (s *Observer) readLogOf(ctx context.Context, v view.View, c *copies.Copy) error {
@@ -150,7 +150,7 @@ func (s *Observer) readClusterPosition(ctx context.Context, v view.View, found *
 	if !ok || len(ends) == 0 && copies.Compare(found.LastSeen, serving).Relation != copies.Diverged {
 		return
 	}
-	if s.refreshClusterPosition(ctx, v, found); len(ends) == 0 || !view.HostOrZero(v, serving.Host).Reachable() {
+	if s.refreshClusterPosition(ctx, v, found); len(ends) == 0 || !v.HostOrZero(serving.Host).Reachable() {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
@@ -186,7 +186,7 @@ func (s *Observer) readDatabases(ctx context.Context, v view.View, found *view.C
 		}
 	}
 	if !health.HasSplitBrain(v) { // different histories differ anyway
-		markOutvoted(databases, view.Quorum(view.ClusterSize(v)))
+		markOutvoted(databases, view.Quorum(v.ClusterSize()))
 	}
 }
 
@@ -212,7 +212,7 @@ func markOutvoted(databases map[*copies.Copy]datadir.Backend, quorum int) {
 
 func (s *Observer) newestSetAside(ctx context.Context, v view.View, name string) (copies.Copy, bool) {
 	var q host.Question
-	for _, a := range view.HostOrZero(v, name).Facts.Dirs[v.Spec(name).DataDir].Aside {
+	for _, a := range v.HostOrZero(name).Facts.Dirs[v.Spec(name).DataDir].Aside {
 		q.Dirs, q.Globs = append(q.Dirs, a.Path), append(q.Globs, view.BackendPath(a.Path))
 	}
 	if len(q.Dirs) == 0 {

@@ -26,7 +26,7 @@ func (s *Observer) readDefaultClusters(ctx context.Context, v *view.View) {
 		if dir == "" {
 			continue
 		}
-		c := view.DefaultCluster{ReadFor: h.Taken, Stopped: !h.Facts.Units[view.UnitName(*v, h.Name)].Runs()}
+		c := view.DefaultCluster{ReadFor: h.Taken, Stopped: !h.Facts.Units[v.UnitName(h.Name)].Runs()}
 		switch use, isDefault, err := s.useOfCluster(ctx, *v, h.Name, dir); {
 		case err != nil:
 			c.Dir, c.Use = dir, "its files cannot be read: "+textfmt.FirstLine(err.Error())
@@ -44,7 +44,7 @@ func dirWithDefaultIdentity(v view.View, h *view.HostView) string {
 	if m, _ := v.At(h.Name); found == nil || m.Started() || view.ReportOn(v, h.Name).Answers() {
 		return ""
 	}
-	unit := h.Facts.Units[view.UnitName(v, h.Name)]
+	unit := h.Facts.Units[v.UnitName(h.Name)]
 	for _, dir := range slices.Sorted(maps.Keys(h.Facts.Dirs)) {
 		d := h.Facts.Dirs[dir]
 		if who, _ := view.Identify(d.WALHead); who != view.DefaultIdentity() || !slices.Contains(d.Entries, "member") {

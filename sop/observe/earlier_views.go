@@ -16,7 +16,7 @@ func (s *Observer) storeView(v *view.View) {
 	defer s.mu.Unlock()
 	merged := false
 	for i, h := range v.Hosts {
-		if o, ok := s.lastView.Host(h.Name); ok && view.LastObserved(o).After(view.LastObserved(h)) {
+		if o, ok := s.lastView.Host(h.Name); ok && o.LastObserved().After(h.LastObserved()) {
 			v.Hosts[i], merged = o, true
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // InvestigateHosts adds evidence from the hosts to a view: unit logs and connection tests. It does
 // nothing if all members serve and no link is suspect.
 func (s *Observer) InvestigateHosts(ctx context.Context, v view.View) view.View {
-	if view.AllMembersServe(v) && len(view.SuspectLinks(v)) == 0 {
+	if v.AllMembersServe() && len(v.SuspectLinks()) == 0 {
 		return v
 	}
 	hosts := slices.Clone(v.Hosts)
@@ -45,18 +45,18 @@ func (s *Observer) InvestigateHosts(ctx context.Context, v view.View) view.View 
 func evidenceQuestion(v view.View, name string) (q host.Question) {
 	if l := v.LookAt(name); !l.Answers() {
 		if l.Denied == "" {
-			q.Journals = []string{view.UnitName(v, name)}
+			q.Journals = []string{v.UnitName(name)}
 		}
-		if l.Denied == "" && view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active == "active" {
+		if l.Denied == "" && v.HostOrZero(name).Facts.Units[v.UnitName(name)].Active == "active" {
 			q.HTTP = []string{health.VersionURL(v, name)}
 		}
 		return q
 	}
 	if v.LookAt(name).Leader == 0 { // its log has the errors of its peer connections
-		q.Journals = []string{view.UnitName(v, name)}
+		q.Journals = []string{v.UnitName(name)}
 	}
 	for _, h := range v.Wanted.Hosts {
-		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0 || len(view.SuspectLinks(v)) > 0) {
+		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0 || len(v.SuspectLinks()) > 0) {
 			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(h.Name)))
 		}
 	}
@@ -104,8 +104,8 @@ func (s *Observer) readServicesOn(ctx context.Context, v view.View, h *view.Host
 
 // ReadClusterVersion adds the cluster's version to the leader's report, if a member has never served.
 func (s *Observer) ReadClusterVersion(ctx context.Context, v view.View) view.View {
-	leader := slices.IndexFunc(v.Looks, func(l view.Look) bool { return view.IsOwnAnswer(v, l) && l.Leader == l.MemberID })
-	if leader < 0 || !slices.ContainsFunc(v.Members, view.NeverServed) {
+	leader := slices.IndexFunc(v.Looks, func(l view.Look) bool { return v.IsOwnAnswer(l) && l.Leader == l.MemberID })
+	if leader < 0 || !slices.ContainsFunc(v.Members, view.Member.NeverServed) {
 		return v
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])

@@ -24,7 +24,7 @@ func (in *inspection) connectUnlessDead(ctx context.Context, conn host.Host) err
 	_, hasLogin := conn.(host.Connector)
 	_, isMember := in.v.Wanted.Host(name)
 	report := view.ReportOn(in.last, name)
-	showsLife := report.Answers() || view.FailedWith(report, view.FailedRefused)
+	showsLife := report.Answers() || report.FailedWith(view.FailedRefused)
 	mayBeDead := isMember && in.known.Taken.IsZero() && !showsLife
 	if !hasLogin || !mayBeDead || in.last.Linear {
 		in.connect(ctx, conn)

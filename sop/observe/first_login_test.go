@@ -51,7 +51,7 @@ func TestWhenTheFirstLoginIsNotAwaited(t *testing.T) {
 				o.set(true, true)
 				afterARetry()
 				afterARetry()
-				require.True(o.t, view.HostOrZero(o.observeAll(), deadHost).Reachable(), "it was only slow")
+				require.True(o.t, o.observeAll().HostOrZero(deadHost).Reachable(), "it was only slow")
 			}
 		})
 	}

@@ -18,7 +18,7 @@ type Divider struct {
 func (s *Observer) Divide(site view.View) Divider {
 	d := Divider{whole: s, site: &site}
 	for _, h := range site.Hosts {
-		mayHaveEtcd := h.FoundInstallation != nil || view.IsSubject(site, h.Name)
+		mayHaveEtcd := h.FoundInstallation != nil || site.IsSubject(h.Name)
 		if mayHaveEtcd || !isOnlyClient(site, h.Name, view.Scope{}, site) {
 			d.memberHosts = append(d.memberHosts, h.Name)
 		}

@@ -19,7 +19,7 @@ import (
 // StepGlimpse is the part of its host that a step has to observe to see that it is done; nil for
 // the whole host.
 func StepGlimpse(s plan.Step, v view.View) *view.Glimpse {
-	return cmp.Or(fact.Scope(plan.StepReads(s)).Glimpse, ActionGlimpse(s.Act, view.LayoutOn(v, s.Host)))
+	return cmp.Or(fact.Scope(plan.StepReads(s)).Glimpse, ActionGlimpse(s.Act, v.LayoutOn(s.Host)))
 }
 
 // ActionGlimpse returns what to observe after an action that changes only a known part of a host.
@@ -49,7 +49,7 @@ func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventor
 	}
 	q := host.Question{Files: g.Files, Sums: g.Sums, Dirs: g.Dirs, Globs: g.Globs}
 	if g.Unit {
-		q.Units = []string{view.LayoutOn(v, spec.Name).Unit}
+		q.Units = []string{v.LayoutOn(spec.Name).Unit}
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 	defer stop()
@@ -68,7 +68,7 @@ func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventor
 	if known.FoundInstallation == nil {
 		return hv, true
 	}
-	if unit := view.UnitName(v, spec.Name); hv.Facts.Units[unit].PID != known.Facts.Units[unit].PID {
+	if unit := v.UnitName(spec.Name); hv.Facts.Units[unit].PID != known.Facts.Units[unit].PID {
 		hv.Facts.Processes = withoutKeys(known.Facts.Processes, []string{member.Program})
 	}
 	hv.FoundInstallation = discoverInstallation(v, spec, hv.Facts, known.FoundInstallation)

@@ -16,11 +16,11 @@ import (
 // cannot. It asks only if the recorded cluster shows no quorum, or does not list such a host: a
 // member that was forced to form its own cluster keeps the cluster ID.
 func (s *Observer) probeHiddenPeers(ctx context.Context, v view.View) []view.HiddenPeer {
-	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() && !slices.ContainsFunc(view.GoneHosts(v), func(s view.MemberState) bool { return !s.Listed }) {
+	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() && !slices.ContainsFunc(v.GoneHosts(), func(s view.MemberState) bool { return !s.Listed }) {
 		return nil
 	}
 	names := health.StrayHosts(v)
-	for _, gone := range view.GoneHosts(v) {
+	for _, gone := range v.GoneHosts() {
 		names = append(names, gone.Host)
 	}
 	var peers []view.HiddenPeer
@@ -44,7 +44,7 @@ func (s *Observer) dialFromHosts(ctx context.Context, v view.View, peers []view.
 	answers := make([]host.Facts, len(askers))
 	var wg sync.WaitGroup
 	for i, spec := range askers {
-		answers[i] = view.HostOrZero(v, spec.Name).Facts
+		answers[i] = v.HostOrZero(spec.Name).Facts
 		unasked := slices.ContainsFunc(q.Dial, func(to string) bool { _, asked := answers[i].Dials[to]; return !asked })
 		if h, err := s.HostConn(spec); err == nil && unasked {
 			wg.Go(func() { answers[i], _ = s.askHost(ctx, spec.Name, h, q, s.timeoutOf(q)) }) // a host that does not answer gives no evidence

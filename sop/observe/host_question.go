@@ -21,7 +21,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 		q.MaxAge = s.allowedAge(scope)
 	}
 	programs = addClientQueries(&q, v, spec, scope, known, last)
-	if (scope.Auth || view.RootPassword(v) != "") && slices.Contains(q.Dirs, config.ConfDir) {
+	if (scope.Auth || v.RootPassword() != "") && slices.Contains(q.Dirs, config.ConfDir) {
 		q.Sums = append(q.Sums, config.PassPath)
 	}
 	if scope.Trust || s.run.Founds { // a rebuild judges the clients by their certificates
@@ -38,7 +38,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	s.addUpgradeQueries(&q, v, scope, known)
 	mayDifferFromPackage := s.run.TargetVersion != "" || v.Wanted.BinaryFrom != "" || scope.ProbesLinks
 	q.EtcdPackage = scope.AllHosts && mayDifferFromPackage
-	q.Globs = append(q.Globs, view.ToolsGlob(v, spec.Name))
+	q.Globs = append(q.Globs, v.ToolsGlob(spec.Name))
 	if scope.Reach || scope.ProbesLinks {
 		askPeerPorts(&q, v, spec, scope)
 	}
@@ -50,7 +50,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 
 // memberQuestion asks how etcd is installed on a host, and whether it runs.
 func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known view.HostView) host.Question {
-	l := view.LayoutOn(v, spec.Name)
+	l := v.LayoutOn(spec.Name)
 	q := host.Question{Files: []string{view.KubeadmManifest, config.EnvPath}, Processes: []string{member.Program}}
 	member.Extend(&q, installationQuestion(view.InstallationOn(v, spec.Name)))
 	if known.FoundInstallation != nil {
@@ -65,11 +65,11 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 	}
 	if needsStableFacts(v, scope, known) {
 		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
-		q.Ports = withPorts(q.Ports, view.RolloutClientPorts(v, spec.Name), view.RolloutPeerPorts(v, spec.Name))
+		q.Ports = withPorts(q.Ports, v.RolloutClientPorts(spec.Name), v.RolloutPeerPorts(spec.Name))
 		q.Addrs, q.System = true, true
 	}
 	if scope.Trust || slices.Contains(scope.Also, spec.Name) { // expensive: the kernel scans a table whose size grows with its memory
-		q.Callers = withPorts([]int{spec.ClientPort}, view.RolloutClientPorts(v, spec.Name))
+		q.Callers = withPorts([]int{spec.ClientPort}, v.RolloutClientPorts(spec.Name))
 	}
 	if spec.DataDir == view.KubeadmDataDir {
 		q.Units = append(q.Units, view.KubeletUnit)
@@ -97,7 +97,7 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 			q.Dirs = append(q.Dirs, view.RestoreWorkDir(*r, d))
 		}
 	}
-	if seed := view.LastSeed(v.Admin); seed != nil && seed.Empty != nil && view.ReadsPostgresData(v) {
+	if seed := v.Admin.LastSeed; seed != nil && seed.Empty != nil && v.ReadsPostgresData {
 		for _, d := range view.DataDirs(spec) {
 			q.Dirs = append(q.Dirs, view.RestoreWorkDir(view.Restoring{Stamp: seed.Stamp}, d))
 		}

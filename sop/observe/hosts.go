@@ -122,10 +122,10 @@ func (s *Observer) newInspection(v view.View, spec inventory.Host, scope view.Sc
 		observation:  observation{Observer: s, scope: scope, last: last, v: v},
 		spec:         spec,
 		isOnlyClient: isOnlyClient(v, spec.Name, scope, last),
-		known:        view.HostOrZero(last, spec.Name),
+		known:        last.HostOrZero(spec.Name),
 		result:       view.HostView{Name: spec.Name},
 	}
-	in.result.FoundInstallation = view.DiscoveryOn(last, spec.Name)
+	in.result.FoundInstallation = last.DiscoveryOn(spec.Name)
 	return in
 }
 

@@ -72,7 +72,7 @@ func discoverInstallation(v view.View, spec inventory.Host, facts host.Facts, kn
 	expected := view.InstallationOn(v, spec.Name)
 	var peerURLs []string
 	if _, isInGroup := v.Wanted.Host(spec.Name); !isInGroup && !spec.IsSet(varname.PeerPort) {
-		peerURLs = view.WantedPeerURLs(v)
+		peerURLs = v.WantedPeerURLs()
 	}
 	reading := member.Read(spec.Name, facts, *expected, spec.IsSet(varname.SystemdUnit), peerURLs...)
 	d := &view.Discovery{Reading: reading, Facts: facts, Assumed: placementOf(expected)}

@@ -60,7 +60,7 @@ func (s *Observer) fillInventory(ctx context.Context, v *view.View, scope view.S
 			return err
 		}
 	}
-	if !scope.AllHosts && view.HasSubjects(last, scope.Subjects) && loaded == known {
+	if !scope.AllHosts && last.HasSubjects(scope.Subjects) && loaded == known {
 		v.Wanted, v.Newcomers, v.Inventory = last.Wanted, last.Newcomers, last.Inventory
 		return nil
 	}

@@ -141,7 +141,7 @@ func TestRemoveSaysThatItFoundNoData(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\n")
-		delete(g.World.Machines[fake.Hosts[2]].Files, view.LayoutOn(g.Look(), view.AnyHost).Conf)
+		delete(g.World.Machines[fake.Hosts[2]].Files, g.Look().LayoutOn(view.AnyHost).Conf)
 		plan, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(plan.Warnings, "\n"), "was found in /srv/etcd; if it is elsewhere, it is not set aside")

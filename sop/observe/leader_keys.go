@@ -13,7 +13,7 @@ import (
 
 // readSurvivingLeaderKeys asks the newest member of a cluster without a quorum for the leader keys that it has.
 func (s *Observer) readSurvivingLeaderKeys(ctx context.Context, v *view.View) {
-	survivors := slices.DeleteFunc(slices.Clone(v.Looks), func(l view.Look) bool { return !view.IsOwnAnswer(*v, l) || l.Learner })
+	survivors := slices.DeleteFunc(slices.Clone(v.Looks), func(l view.Look) bool { return !v.IsOwnAnswer(l) || l.Learner })
 	if v.Linear || len(survivors) == 0 {
 		return
 	}

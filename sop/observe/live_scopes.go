@@ -22,7 +22,7 @@ func (s *Observer) readLiveScopes(ctx context.Context, v *view.View, scope view.
 		*v = s.withLiveScopes(ctx, *v, s.focus.Prefixes)
 		return
 	}
-	known, wasRead := view.LiveScopes(last)
+	known, wasRead := last.LiveScopes()
 	var prefixes []string
 	for _, k := range known {
 		prefixes = append(prefixes, k.Prefix)
@@ -96,7 +96,7 @@ func instancePrefixes(v view.View) (prefixes []string) {
 }
 
 func prefixesOn(h view.HostView) (prefixes []string) {
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		if i.Prefix != "" {
 			prefixes = append(prefixes, i.Prefix)
 		}

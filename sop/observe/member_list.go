@@ -85,7 +85,7 @@ func (s *Observer) queryLastLeader(ctx context.Context, last view.View, scope vi
 
 // queryFirstLeader is queryLastLeader for the first observation, once the members have answered.
 func (s *Observer) queryFirstLeader(ctx context.Context, v view.View, scope view.Scope) (a leaderAnswers, stop func()) {
-	isLeader := func(l view.Look) bool { return view.IsOwnAnswer(v, l) && l.Leader == l.MemberID && l.Denied == "" }
+	isLeader := func(l view.Look) bool { return v.IsOwnAnswer(l) && l.Leader == l.MemberID && l.Denied == "" }
 	i := slices.IndexFunc(v.Looks, isLeader)
 	if i < 0 {
 		return a, func() {}

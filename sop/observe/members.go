@@ -33,9 +33,9 @@ func (t memberTarget) equal(o memberTarget) bool { return t.endpoint == o.endpoi
 func (s *Observer) memberTargets(v view.View, hosts []inventory.Host, last view.View) []memberTarget {
 	var all []memberTarget
 	for _, h := range hosts {
-		if !v.Wanted.IsClient(h.Name) || view.IsSubject(v, h.Name) {
+		if !v.Wanted.IsClient(h.Name) || v.IsSubject(h.Name) {
 			all = append(all, memberTarget{v.ClientURL(h.Name), h.Name})
-			if direct := view.DirectClientURL(v, h); direct != v.ClientURL(h.Name) {
+			if direct := v.DirectClientURL(h); direct != v.ClientURL(h.Name) {
 				all = append(all, memberTarget{direct, h.Name})
 			}
 		}
@@ -83,7 +83,7 @@ func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Sc
 		wg.Go(func() { s.queryDetailsOf(ctx, l, scope, user, large, reading) })
 	}
 	wg.Wait()
-	voters = slices.DeleteFunc(voters, func(l *view.Look) bool { return !view.IsOwnAnswer(*v, *l) })
+	voters = slices.DeleteFunc(voters, func(l *view.Look) bool { return !v.IsOwnAnswer(*l) })
 	if scope.Auth || scope.Who && v.ObservedAuth.Enabled { // use the first voter that responds
 		for _, l := range voters {
 			if l.Leader == 0 { // the request would only time out
@@ -117,7 +117,7 @@ func (s *Observer) queryDetailsOf(ctx context.Context, l *view.Look, scope view.
 	if err != nil {
 		return
 	}
-	corrupt := view.HasCorruptAlarm(*l)
+	corrupt := l.HasCorruptAlarm()
 	var scraping sync.WaitGroup
 	defer scraping.Wait()
 	if scope.Disks { // it takes a connection of its own

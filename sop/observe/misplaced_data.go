@@ -19,7 +19,7 @@ import (
 func (s *Observer) FindMisplacedData(ctx context.Context, v view.View) view.View {
 	v = s.findAbandonedData(ctx, v)
 	otherCluster := v.Exists() && v.Admin.ClusterID != 0 && v.ClusterID() != v.Admin.ClusterID
-	allSuspect := otherCluster || view.LostHistoryEvidence(v) != ""
+	allSuspect := otherCluster || v.LostHistoryEvidence() != ""
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
 	defer stop()
 	hosts := slices.Clone(v.Hosts)

@@ -36,7 +36,7 @@ func (s *Observer) CheckWrites(ctx context.Context, v view.View, names []string)
 }
 
 func needsWritesCheck(v view.View, c, serving copies.Copy) bool {
-	hasDatabase := len(view.HostOrZero(v, c.Host).Facts.Globs[c.Path]) > 0
+	hasDatabase := len(v.HostOrZero(c.Host).Facts.Globs[c.Path]) > 0
 	isForeign := c.Cluster != 0 && c.Cluster != serving.Cluster
 	if c.Kind == copies.Running || !hasDatabase || isForeign {
 		return false

@@ -97,7 +97,7 @@ func (o *observation) expectInstallations() {
 	o.v.ResolvedAddresses = o.last.ResolvedAddresses
 	loaded := o.v.Inventory.LoadedInventory
 	isSameInventory := loaded == o.last.Inventory.LoadedInventory
-	if isSameInventory && view.HasSubjects(o.last, o.scope.Subjects) {
+	if isSameInventory && o.last.HasSubjects(o.scope.Subjects) {
 		o.v.Wanted = o.last.Wanted
 		return
 	}
@@ -122,7 +122,7 @@ func (o *observation) beginInspections(ctx context.Context, hosts []inventory.Ho
 	results := slices.Clone(o.v.Hosts)
 	inspect := func(i int) {
 		spec := hosts[asked[i]]
-		defer o.awaitTurnOn(view.HostOrZero(o.last, spec.Name))()
+		defer o.awaitTurnOn(o.last.HostOrZero(spec.Name))()
 		results[asked[i]] = o.observeHost(ctx, expected, spec, o.scope)
 	}
 	giveUp := func(i int) {
@@ -186,7 +186,7 @@ func unaskedMembers(v view.View, asked []memberTarget) (more []memberTarget) {
 // chooseCluster marks the reports of other clusters. It waits for the hosts only if they decide.
 func (o *observation) chooseCluster(awaitHosts func() []view.HostView) {
 	evidence := o.v
-	if view.ChoiceNeedsHosts(o.v) {
+	if o.v.ChoiceNeedsHosts() {
 		evidence = withUnderstoodHosts(o.v, awaitHosts())
 	}
 	o.v.Looks = view.ChooseCluster(evidence, o.last)

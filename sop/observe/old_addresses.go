@@ -11,7 +11,7 @@ import (
 
 // probeOldAddresses looks for an etcd at each address that a member's host has left.
 func (s *Observer) probeOldAddresses(ctx context.Context, v view.View) []view.OldAddressProbe {
-	changes := view.VacatedAddresses(v)
+	changes := v.VacatedAddresses()
 	probes := make([]view.OldAddressProbe, len(changes))
 	var peers []view.HiddenPeer
 	var peerPorts []string
@@ -32,7 +32,7 @@ func (s *Observer) probeOldAddresses(ctx context.Context, v view.View) []view.Ol
 
 // readHBAFiles reads each instance's pg_hba.conf, if it may have an old address. The result is by host.
 func (s *Observer) readHBAFiles(ctx context.Context, v view.View) map[string]map[string]host.File {
-	changes := view.AddressChanges(v)
+	changes := v.AddressChanges()
 	if v.Examined {
 		changes = view.KnownAddressChanges(v)
 	}
@@ -43,7 +43,7 @@ func (s *Observer) readHBAFiles(ctx context.Context, v view.View) map[string]map
 	read := func(at int) {
 		h := v.Hosts[at]
 		var q host.Question
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			q.Files = textfmt.AppendNew(q.Files, i.HBAFile())
 		}
 		if h.Reachable() && len(q.Files) > 0 {

@@ -56,7 +56,7 @@ func hostsToSearch(v view.View) (names []string) {
 		}
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !view.MayHaveOldMember(v, name) })
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !v.MayHaveOldMember(name) })
 }
 
 // discoverOutsideGroup reads the installation on a host, without making that host part of later observations.

@@ -50,8 +50,8 @@ func MayRepeatWithPatronictl(v view.View, p view.ClientProbe) bool {
 }
 
 func (s *Observer) runPatronictl(ctx context.Context, v view.View, p view.ClientProbe) (own view.ClientProbe, ran bool) {
-	h := view.HostOrZero(v, p.Host)
-	instances := view.PatroniInstances(h)
+	h := v.HostOrZero(p.Host)
+	instances := h.PatroniInstances()
 	at := slices.IndexFunc(instances, func(i clients.PatroniInstance) bool { return i.Path == p.File })
 	if at < 0 {
 		return p, false
@@ -80,13 +80,13 @@ func (s *Observer) runTrial(ctx context.Context, v view.View, name string, t hos
 // is the version that starts next, and a Patroni that cannot list the members never gets to report its own.
 func (s *Observer) ReadPatroniVersions(ctx context.Context, v view.View) view.View {
 	needsLogin := func(l view.Look) bool { return version.Etcd(l.Version).IsKnownToHave(version.ListsMembersAfterLogin) }
-	if isEnabled, _ := view.AuthEnabled(v); !isEnabled || !v.Linear || !slices.ContainsFunc(v.Looks, needsLogin) {
+	if isEnabled, _ := v.AuthEnabled(); !isEnabled || !v.Linear || !slices.ContainsFunc(v.Looks, needsLogin) {
 		return v
 	}
 	hosts := slices.Clone(v.Hosts)
 	s.ForEachHost(ctx, len(hosts), func(n int) {
 		versions := map[string]string{}
-		for _, i := range view.PatroniInstances(hosts[n]) {
+		for _, i := range hosts[n].PatroniInstances() {
 			if hosts[n].Reachable() && i.Unreadable == nil && !isIdle(hosts[n], i.Client) {
 				versions[i.Path] = s.installedVersion(ctx, v, hosts[n], i)
 			}
@@ -126,7 +126,7 @@ func (s *Observer) ReadTLSStrictness(ctx context.Context, v view.View, hosts []s
 	all := make([]TLSStrictness, len(hosts))
 	s.ForEachHost(ctx, len(hosts), func(n int) {
 		for _, i := range instances[hosts[n]] {
-			trial := i.StrictTLSTrial(view.HostOrZero(v, hosts[n]).Facts)
+			trial := i.StrictTLSTrial(v.HostOrZero(hosts[n]).Facts)
 			switch isStrict, isKnown := clients.IsStrictTLS(s.runTrial(ctx, v, hosts[n], trial)); {
 			case !isKnown:
 				all[n] = max(all[n], TLSUnknown)

@@ -20,7 +20,7 @@ func (s *Observer) CheckOnlyPatroni(ctx context.Context, v view.View) view.View 
 	}
 	scopes := map[string]bool{}
 	for _, pg := range v.Wanted.Postgres {
-		if scope, _ := view.PatroniInstanceOn(v, pg.Host); scope != "" {
+		if scope, _ := v.PatroniInstanceOn(pg.Host); scope != "" {
 			scopes[scope] = true
 		}
 	}
@@ -36,7 +36,7 @@ func (s *Observer) CheckOnlyPatroni(ctx context.Context, v view.View) view.View 
 		return v
 	}
 	const largest = 1 << 30 // status has to stay quick
-	if saved := v.Admin.Snapshot; saved != nil && saved.ClusterID == view.OwnClusterID(v) && saved.Bytes <= largest {
+	if saved := v.Admin.Snapshot; saved != nil && saved.ClusterID == v.OwnClusterID() && saved.Bytes <= largest {
 		if only, err := datadir.HasOnlyKeys(saved.Path, expected); only && err == nil {
 			v.Admin.OnlyPatroniEvidence = "the last snapshot"
 		}
@@ -46,7 +46,7 @@ func (s *Observer) CheckOnlyPatroni(ctx context.Context, v view.View) view.View 
 
 // memberHasOnly reports whether a member of this cluster has only expected keys. It needs no quorum.
 func (s *Observer) memberHasOnly(ctx context.Context, v view.View, expected func(key string) bool) (only, known bool) {
-	i := slices.IndexFunc(v.Looks, func(l view.Look) bool { return view.IsOwnAnswer(v, l) && !l.Learner })
+	i := slices.IndexFunc(v.Looks, func(l view.Look) bool { return v.IsOwnAnswer(l) && !l.Learner })
 	if i < 0 {
 		return false, false
 	}

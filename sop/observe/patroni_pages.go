@@ -32,7 +32,7 @@ func (s *Observer) readPatroniPages(ctx context.Context, v *view.View, scope vie
 	skip := func(int) {}
 	s.ForEachHost(ctx, len(inspected), func(n int) {
 		h := &hosts[inspected[n]]
-		s.readPagesOn(ctx, *v, h, needsClientSearch(scope, view.HostOrZero(last, h.Name)))
+		s.readPagesOn(ctx, *v, h, needsClientSearch(scope, last.HostOrZero(h.Name)))
 	}, skip)
 	v.Hosts = hosts
 }
@@ -48,7 +48,7 @@ func (s *Observer) readPagesOn(ctx context.Context, v view.View, h *view.HostVie
 		asked = append(asked, urls...)
 		facts, err := s.QueryHost(ctx, v, h.Name, view.PatroniQuestion(v, *h, urls...))
 		h.Facts.HTTP = view.MergeFacts(h.Facts.HTTP, facts.HTTP)
-		if cluster := view.PatroniRESTURL(v, *h, "cluster"); slices.Contains(urls, cluster) {
+		if cluster := v.PatroniRESTURL(*h, "cluster"); slices.Contains(urls, cluster) {
 			h.PatroniClusterReadAt = s.Now()
 			if err != nil { // the earlier page must not pass for a new one
 				h.Facts.HTTP = withoutKeys(h.Facts.HTTP, []string{cluster})
@@ -67,8 +67,8 @@ func harmlessPages(v view.View, h view.HostView, isFull bool) (urls []string) {
 	if !isFull && leaderAnswered(v, h.Name) {
 		return nil
 	}
-	managed := view.ManagedPatroni(h)
-	if m, err := view.PatroniStatusOn(v, h.Name); err == nil && health.SeesLeaderKey(h, m) {
+	managed := h.ManagedPatroni()
+	if m, err := v.PatroniStatusOn(h.Name); err == nil && health.SeesLeaderKey(h, m) {
 		if m.Fresh(h.Facts.Clock, health.LoopWaitOf(v, h, managed)+loopSlack) {
 			urls = append(urls, view.InstanceURL(v, h, managed, "cluster"))
 		}
@@ -76,7 +76,7 @@ func harmlessPages(v view.View, h view.HostView, isFull bool) (urls []string) {
 			urls = append(urls, view.InstanceURL(v, h, managed, "config"))
 		}
 	}
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		m, err := view.InstanceStatus(v, h, i)
 		if isFull && err == nil && !m.Fresh(h.Facts.Clock, health.LoopWaitOf(v, h, i)+loopSlack) {
 			urls = append(urls, view.InstanceURL(v, h, i, view.LivenessPage))

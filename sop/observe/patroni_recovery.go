@@ -22,7 +22,7 @@ import (
 
 // askPostgresData adds the data directories of the instances on a host to a question.
 func askPostgresData(q *host.Question, h view.HostView) {
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		member.Extend(q, host.Question{Files: []string{view.HostsFile}}) // see resolvePostgresHosts
 		if i.DataDir != "" {
 			member.Extend(q, pgdata.Question(h.Facts, i.Location()))
@@ -33,14 +33,14 @@ func askPostgresData(q *host.Question, h view.HostView) {
 // inspectPostgres finds where the WAL ends, for each instance on a host that does not report that.
 // An instance whose inspection fails is left without a result.
 func (s *Observer) inspectPostgres(ctx context.Context, on host.Host, h view.HostView, v view.View) view.HostView {
-	if !view.ReadsPostgresData(v) || !h.Reachable() {
+	if !v.ReadsPostgresData || !h.Reachable() {
 		return h
 	}
 	if s.run.SkipsWAL.Load() {
 		return h
 	}
 	results := map[string]host.Tried{}
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		data, err := pgdata.Read(h.Facts, i.Location())
 		if err != nil || !data.HasData || reportsEndOfWAL(v, h, i) {
 			continue
@@ -60,7 +60,7 @@ func (s *Observer) inspectPostgres(ctx context.Context, on host.Host, h view.Hos
 // reportsEndOfWAL is true for a running primary. A replica may have more WAL than it reports, and only
 // its files show the last record, at which it is compared.
 func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bool {
-	state := view.InstanceState(v, h, i)
+	state := v.InstanceState(h, i)
 	return state.IsConfirmed && state.Activity == activity.Primary
 }
 
@@ -134,7 +134,7 @@ func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKe
 
 // readRecovery adds what a recovery needs once the hosts are read: the paused scopes, and the checksums of WAL.
 func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
-	if !view.ReadsPostgresData(*v) {
+	if !v.ReadsPostgresData {
 		return
 	}
 	if s.run.OnlyRepairs || scope.ReadsLiveScopes {
@@ -144,7 +144,7 @@ func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Sc
 			s.readSurvivingLeaderKeys(ctx, v)
 		}
 	}
-	mayHaveScopes := len(v.Wanted.Postgres) > 0 || view.LastSeed(v.Admin) != nil
+	mayHaveScopes := len(v.Wanted.Postgres) > 0 || v.Admin.LastSeed != nil
 	if mayHaveScopes || scope.ReadsPausedScopes {
 		*v = AddPausedScopes(ctx, s, *v)
 	}
@@ -162,12 +162,12 @@ func (s *Observer) resolvePostgresHosts(ctx context.Context, v *view.View) {
 	var listed, others []string
 	for _, h := range v.Hosts {
 		listed = append(listed, h.Name, v.Spec(h.Name).IP, v.Spec(h.Name).Addr)
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			data, _ := pgdata.Read(h.Facts, i.Location()) // it names no host then
 			others = append(others, data.Upstream)
 		}
 	}
-	scopes, _ := view.LiveScopes(*v)
+	scopes, _ := v.LiveScopes()
 	for _, scope := range scopes {
 		for _, name := range scope.Keys.MemberNames() {
 			member, _ := scope.Keys.Member(name) // it names no host then

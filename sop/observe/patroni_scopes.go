@@ -29,7 +29,7 @@ func (s *Observer) ReadScopes(ctx context.Context, v view.View, prefixes []strin
 		}
 	}
 	unplaced := slices.DeleteFunc(slices.Clone(v.Wanted.Postgres), func(pg inventory.Postgres) bool {
-		return view.ManagedPatroni(view.HostOrZero(v, pg.Host)).Prefix != ""
+		return v.HostOrZero(pg.Host).ManagedPatroni().Prefix != ""
 	})
 	read := func(i int) { scopes[i] = s.readScope(ctx, v, prefixes[i], hostsOf[prefixes[i]], unplaced) }
 	s.ForEachHost(ctx, len(prefixes), read, func(int) {})
@@ -44,7 +44,7 @@ func (s *Observer) ReadScopes(ctx context.Context, v view.View, prefixes []strin
 func (s *Observer) ReadNamespaces(ctx context.Context, v view.View) (_ view.View, idle []string) {
 	inUse, namespaces := map[string]bool{}, map[string]bool{}
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			inUse[i.Prefix] = true
 			if v.Linear && i.ScopePrefix != "" {
 				namespaces[namespaceOf(i)] = true
@@ -104,7 +104,7 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string, ho
 	}
 	var clusters []string
 	for _, h := range hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			if i.Prefix != prefix {
 				continue
 			}
@@ -125,7 +125,7 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string, ho
 	}
 	for _, pg := range unplaced {
 		isOfScope := slices.Contains(clusters, pg.Cluster) || strings.Contains(prefix, "/"+pg.Cluster+"/")
-		if isOfScope || !view.IsPigstyPostgres(v, pg.Host) {
+		if isOfScope || !v.IsPigstyPostgres(pg.Host) {
 			scope.Unread = append(scope.Unread, pg.Host)
 		}
 	}

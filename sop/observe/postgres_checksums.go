@@ -25,7 +25,7 @@ func (s *Observer) readChecksums(ctx context.Context, v *view.View) {
 	tails := map[string][]pgdata.TailEnds{} // by system identifier
 	forks := map[timeline][]pgdata.TailEnds{}
 	for n, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			data, err := pgdata.Read(h.Facts, i.Location())
 			if err == nil && data.HasData && h.Reachable() {
 				dirs[n] = append(dirs[n], dataDir{data, i.Location()})
@@ -59,7 +59,7 @@ func (s *Observer) readChecksums(ctx context.Context, v *view.View) {
 
 // tailsOf returns every tail that a recovery may take for the end of an instance's WAL.
 func tailsOf(v view.View, h view.HostView, i clients.PatroniInstance) []pgdata.TailEnds {
-	inspected := pgdata.ParseInspection(view.PostgresInspections(h)[i.DataDir]).Tails()
+	inspected := pgdata.ParseInspection(h.PostgresInspections[i.DataDir]).Tails()
 	member, _ := view.InstanceStatus(v, h, i) // it is zero without an answer
 	reported := cmp.Or(member.Replayed, pgdata.LSN(member.Written))
 	return append(inspected, pgdata.TailEnds{Last: reported})
@@ -85,7 +85,7 @@ func addForks(forks map[timeline][]pgdata.TailEnds, data pgdata.Dir) {
 // divergedInstances returns those in the records of the scopes on the hosts of a View.
 func divergedInstances(v view.View) (all []view.DivergedInstance) {
 	prefixes := instancePrefixes(v)
-	paused, _ := view.PausedScopes(v)
+	paused, _ := v.PausedScopes()
 	for _, scope := range paused { // the files of its instances may be unreadable
 		prefixes = append(prefixes, scope.Prefix)
 	}
@@ -100,7 +100,7 @@ func divergedInstances(v view.View) (all []view.DivergedInstance) {
 // checksumsOf reuses the checksums of an earlier observation, unless the host was inspected again, the
 // positions have changed, or they could not be read.
 func (s *Observer) checksumsOf(ctx context.Context, v view.View, h view.HostView, d dataDir, at []pgdata.LSN) pgdata.Checksums {
-	known := view.PostgresChecksums(h)[d.location.DataDir]
+	known := h.PostgresChecksums[d.location.DataDir]
 	if len(at) == 0 || slices.Equal(known.Asked, at) && known.Problem() == nil {
 		return known
 	}

@@ -20,7 +20,7 @@ func (s *Observer) AddPostgresData(ctx context.Context, v view.View, hosts []str
 	v.Hosts = slices.Clone(v.Hosts)
 	for n := range v.Hosts {
 		h := &v.Hosts[n]
-		read := view.HostOrZero(withData, h.Name)
+		read := withData.HostOrZero(h.Name)
 		if !slices.Contains(hosts, h.Name) || !read.Reachable() {
 			continue
 		}
@@ -28,8 +28,8 @@ func (s *Observer) AddPostgresData(ctx context.Context, v view.View, hosts []str
 		h.Facts.Globs = view.MergeFacts(h.Facts.Globs, read.Facts.Globs)
 		h.Facts.HTTP = view.MergeFacts(h.Facts.HTTP, read.Facts.HTTP)
 		h.PostgresProcesses = read.PostgresProcesses
-		h.PostgresInspections = view.PostgresInspections(read)
-		h.PostgresChecksums = view.PostgresChecksums(read)
+		h.PostgresInspections = read.PostgresInspections
+		h.PostgresChecksums = read.PostgresChecksums
 	}
 	return v
 }

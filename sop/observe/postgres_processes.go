@@ -20,7 +20,7 @@ func (s *Observer) readPostgresProcesses(ctx context.Context, on host.Host, h vi
 		hasNothingToRead := i.DataDir == "" && i.MainPID(h.Facts) == 0 && i.Unreadable == nil
 		return hasNothingToRead || (!activity.NeedsProcesses(report) && !mayBeOfOther)
 	}
-	instances := slices.DeleteFunc(view.PatroniInstances(h), isSettled)
+	instances := slices.DeleteFunc(h.PatroniInstances(), isSettled)
 	if !h.Reachable() || len(instances) == 0 {
 		return h
 	}
@@ -37,8 +37,8 @@ func (s *Observer) MeasureProgress(ctx context.Context, v view.View) view.View {
 	var slow []int
 	instances := map[int][]clients.PatroniInstance{}
 	for n, h := range v.Hosts {
-		instances[n] = slices.DeleteFunc(view.PatroniInstances(h), func(i clients.PatroniInstance) bool {
-			state := view.InstanceState(v, h, i)
+		instances[n] = slices.DeleteFunc(h.PatroniInstances(), func(i clients.PatroniInstance) bool {
+			state := v.InstanceState(h, i)
 			_, wasRead := h.PostgresProcesses[i.Path]
 			isRecent := wasRead && state.Lasted < activity.StallTime
 			return !state.EndsByItself() || isRecent
@@ -62,7 +62,7 @@ func processesQuestion(v view.View, h view.HostView, instances []clients.Patroni
 	declared, _ := v.Wanted.PostgresOn(h.Name)
 	for _, i := range instances {
 		instance := activity.Instance{DataDir: i.DataDir, User: i.RunsAs, PatroniPID: i.MainPID(h.Facts)}
-		if len(view.PatroniInstances(h)) == 1 {
+		if len(h.PatroniInstances()) == 1 {
 			instance.ClusterName = cmp.Or(i.Scope, declared.Cluster)
 		}
 		q.Trials = append(q.Trials, instance.Trial(measuresProgress))

@@ -50,9 +50,9 @@ func readLeaderKeys(ctx context.Context, timeout time.Duration, connect func(con
 // RereadInstances returns a host of v with its present addresses, and the present state of its Patronis.
 // It asks for no page for which Patroni needs etcd.
 func (s *Observer) RereadInstances(ctx context.Context, v view.View, name string) view.HostView {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	q := host.Question{Addrs: true}
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		member.Extend(&q, host.Question{Units: []string{i.Unit}})
 		member.Extend(&q, view.PatroniQuestion(v, h, view.InstanceURL(v, h, i, "patroni")))
 	}

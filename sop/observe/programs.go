@@ -105,7 +105,7 @@ func (s *Observer) addUpgradeQueries(q *host.Question, v view.View, scope view.S
 	if s.run.TargetVersion == "" {
 		return
 	}
-	l := view.LayoutOn(v, known.Name)
+	l := v.LayoutOn(known.Name)
 	if q.Etcd != "" {
 		for _, version := range []string{s.run.TargetVersion, known.Facts.Etcd.Version} {
 			if at := view.VersionedPath(l.Binary, version); version != "" && !slices.Contains(q.Programs, at) {
@@ -127,7 +127,7 @@ func (s *Observer) addUpgradeQueries(q *host.Question, v view.View, scope view.S
 
 // readPackageVersions adds to the facts of a host without etcd which packages it can install.
 func readPackageVersions(ctx context.Context, v view.View, h host.Host, facts *host.Facts) {
-	if facts.Etcd.Version != "" || len(facts.Offers) > 0 || view.HasInstallSource(v) {
+	if facts.Etcd.Version != "" || len(facts.Offers) > 0 || v.HasInstallSource() {
 		return
 	}
 	if more, err := h.Look(ctx, host.Question{Package: v.Wanted.Package}); err == nil { // otherwise a sibling is used

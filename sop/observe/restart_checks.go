@@ -26,7 +26,7 @@ func (s *Observer) CheckRestarts(ctx context.Context, v view.View, thorough []st
 	all := map[string]view.RestartCheck{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, m := range view.MemberStatesWhere(v, func(m view.MemberState) bool {
+	for _, m := range v.MemberStatesWhere(func(m view.MemberState) bool {
 		return !m.Member.Learner && m.Reachable && m.Unit.Active == "active"
 	}) {
 		wg.Go(func() {
@@ -34,7 +34,7 @@ func (s *Observer) CheckRestarts(ctx context.Context, v view.View, thorough []st
 			if m.Alive {
 				s.verifyWAL(ctx, v, m.Host, slices.Contains(thorough, m.Host), &c)
 				s.trySettings(ctx, v, m, &c)
-			} else if result, _ := s.TryAccess(ctx, v, view.SettingsReaderOn(v, m.Host)); result.Fault == view.FaultAccess {
+			} else if result, _ := s.TryAccess(ctx, v, v.SettingsReaderOn(m.Host)); result.Fault == view.FaultAccess {
 				c.Fault, c.SettingsError = result.Fault, result.Found
 			}
 			mu.Lock()
@@ -82,7 +82,7 @@ func (s *Observer) verifyWAL(ctx context.Context, v view.View, name string, whol
 // trySettings runs the stages of a trial start that write nothing. etcd itself is left out if the running
 // process has started with the same settings.
 func (s *Observer) trySettings(ctx context.Context, v view.View, m view.MemberState, c *view.RestartCheck) {
-	in, installed := view.InstallationOn(v, m.Host), view.HostOrZero(v, m.Host).Facts.Etcd.Version
+	in, installed := view.InstallationOn(v, m.Host), v.HostOrZero(m.Host).Facts.Etcd.Version
 	if in.Problem != nil {
 		return
 	}
@@ -90,9 +90,9 @@ func (s *Observer) trySettings(ctx context.Context, v view.View, m view.MemberSt
 		c.Fault, c.SettingsError, c.Settings = view.FaultSettings, plan.DescribeFound(err), in.Next.Values
 		return
 	}
-	proven := !view.ChangedSinceStart(v, m.Host, in.Conf) && !m.Unit.Stale && installed == m.Report.Version &&
+	proven := !v.ChangedSinceStart(m.Host, in.Conf) && !m.Unit.Stale && installed == m.Report.Version &&
 		(in.Running == nil || maps.Equal(in.Running.Values, in.Next.Values))
-	files := view.SettingsReaderOn(v, m.Host)
+	files := v.SettingsReaderOn(m.Host)
 	result, err := s.TryAccess(ctx, v, files)
 	skipped := result.Unchecked
 	if !proven || s.run.TargetVersion != "" { // only then does a run need the last stage
@@ -120,7 +120,7 @@ func (s *Observer) trySettings(ctx context.Context, v view.View, m view.MemberSt
 
 // unusableBinary says why the binary of a running member cannot be started again, or returns "".
 func unusableBinary(v view.View, m view.MemberState) string {
-	switch b := view.HostOrZero(v, m.Host).Facts.Etcd; {
+	switch b := v.HostOrZero(m.Host).Facts.Etcd; {
 	case b.Path == "" || b.Version != "" || !slices.Contains(m.Unit.Args, b.Path):
 	case b.Problem == "":
 		return b.Path + " does not exist"
@@ -133,14 +133,14 @@ func unusableBinary(v view.View, m view.MemberState) string {
 // UncheckedRestarts says what CheckRestarts has left out.
 func UncheckedRestarts(v view.View) (all []advice.Note) {
 	for _, h := range v.Wanted.Hosts {
-		all = append(all, view.RestartCheckOf(v, h.Name).Unchecked...)
+		all = append(all, v.RestartCheckOf(h.Name).Unchecked...)
 	}
 	return all
 }
 
 // RestartWarnings are for a plan that stops the member on a host, and keeps it in the cluster.
 func RestartWarnings(v view.View, name string) []advice.Note {
-	c, in := view.RestartCheckOf(v, name), view.InstallationOn(v, name)
+	c, in := v.RestartCheckOf(name), view.InstallationOn(v, name)
 	if why := cmp.Or(view.DataLossAtRestart(v, name), c.SettingsError); why != "" {
 		return []advice.Note{advice.NoteOn(name, "as it is now, the member on %s will not start again: %s", name, why)}
 	}

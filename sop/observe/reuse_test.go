@@ -40,7 +40,7 @@ func (r *reuse) observe(scope view.Scope) view.View {
 	return v
 }
 
-func (r *reuse) hostIn(v view.View) view.HostView { return view.HostOrZero(v, r.machine.Name) }
+func (r *reuse) hostIn(v view.View) view.HostView { return v.HostOrZero(r.machine.Name) }
 
 // inCluster runs a test on a cluster of one member.
 func inCluster(t *testing.T, test func(*fake.Rig)) {
@@ -132,7 +132,7 @@ func TestReuseOfStableFacts(t *testing.T) {
 
 		row = invalidations(g, ofHost, func(r *reuse) bool {
 			r.machine.Lay(config.PatroniPath, "root", "root", 0o644, "scope: pg\n")
-			return view.HasPostgres(r.hostIn(r.observe(r.scope)))
+			return r.hostIn(r.observe(r.scope)).HasPostgres()
 		})
 		row("an observation of every host and client", ofEveryHost)
 
@@ -168,7 +168,7 @@ func TestReuseOfTheMembers(t *testing.T) {
 
 		row = invalidations(g, view.Scope{}, func(r *reuse) bool {
 			r.Etcd().Auth = true
-			isEnabled, _ := view.AuthEnabled(r.observe(r.scope))
+			isEnabled, _ := r.observe(r.scope).AuthEnabled()
 			return isEnabled
 		})
 		row("an observation of every host", ofEveryHost)

@@ -28,7 +28,7 @@ func (s *Observer) BlockedRoutes(ctx context.Context, v view.View, routes []guar
 
 // seemsOpen reports whether v has the answer that an open port would give.
 func seemsOpen(v view.View, r guard.Route) bool {
-	problem, wasTried := view.HostOrZero(v, r.From).Facts.Dials[r.Address()]
+	problem, wasTried := v.HostOrZero(r.From).Facts.Dials[r.Address()]
 	if r.From == "" {
 		problem, wasTried = v.LookAt(r.To).Problem, true
 	}
@@ -77,7 +77,7 @@ func (s *Observer) tryRoutes(ctx context.Context, v view.View, routes []guard.Ro
 		switch from := sources[i]; {
 		case from == "":
 			tried[i] = s.tryFromHere(ctx, v, routesFrom[from])
-		case view.HostOrZero(v, from).Reachable():
+		case v.HostOrZero(from).Reachable():
 			tried[i] = s.tryFromHost(ctx, v, from, routesFrom[from])
 		}
 	}, func(int) {})
@@ -112,7 +112,7 @@ func (s *Observer) tryFromHere(ctx context.Context, v view.View, routes []guard.
 	}
 	for i, l := range s.queryMembers(ctx, targets, scope) {
 		// A starting etcd accepts a connection, and is silent too.
-		if view.FailedWith(l, view.FailedDial) || !view.HasEtcdProcess(v, l.Host) {
+		if l.FailedWith(view.FailedDial) || !v.HasEtcdProcess(l.Host) {
 			routes[i].Problem = l.Problem
 		}
 	}

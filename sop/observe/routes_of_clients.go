@@ -26,7 +26,7 @@ func (s *Observer) traceRoutes(ctx context.Context, v *view.View, scope view.Sco
 	var hosts []*view.HostView
 	var byHost [][]plannedProbe
 	for i, h := range v.Hosts {
-		wasSearched := h.Reachable() && !h.Taken.Before(v.Taken) && needsClientSearch(scope, view.HostOrZero(last, h.Name))
+		wasSearched := h.Reachable() && !h.Taken.Before(v.Taken) && needsClientSearch(scope, last.HostOrZero(h.Name))
 		if wasSearched {
 			hosts = append(hosts, &v.Hosts[i])
 			byHost = append(byHost, planRoutes(*v, h, otherClusters))
@@ -70,7 +70,7 @@ func planRoutes(v view.View, h view.HostView, otherClusters func() []string) (al
 
 // knownRoute returns the zero Route for an endpoint that has not been probed.
 func knownRoute(h view.HostView, p plannedProbe) view.Route {
-	for _, r := range view.RoutesOf(h, p.File) {
+	for _, r := range h.RoutesOf(p.File) {
 		if r.Endpoint == p.Endpoint {
 			return r
 		}

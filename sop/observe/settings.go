@@ -20,7 +20,7 @@ func settingsTrial(v view.View, name string) (host.Trial, bool) {
 	if err != nil {
 		return host.Trial{}, false
 	}
-	r := view.SettingsReaderOn(v, name).Assuming(w.Path, w.Content)
+	r := v.SettingsReaderOn(name).Assuming(w.Path, w.Content)
 	return versionTrial(r, r.Facts.Etcd.Version)
 }
 
@@ -28,7 +28,7 @@ func settingsTrial(v view.View, name string) (host.Trial, bool) {
 // files among them, and whether the directories of their logs exist.
 func settingsQuestion(v view.View, name string, values settings.Values) host.Question {
 	q := host.Question{Globs: view.LogDirs(values)}
-	for _, f := range plan.SettingFiles(view.LayoutOn(v, name), values) {
+	for _, f := range plan.SettingFiles(v.LayoutOn(name), values) {
 		if !path.IsAbs(f.Path) {
 			continue
 		}
@@ -46,7 +46,7 @@ func addSettingsQueries(q *host.Question, v view.View, name string, scope view.S
 	if r := v.Admin.Restoring; r != nil && !r.Done {
 		member.Extend(q, settingsQuestion(v, name, r.Settings[name]))
 	}
-	if m, listed := view.MemberByPeerURL(last.Members, v.PeerURL(name)); !listed || view.IsJoining(m) {
+	if m, listed := view.MemberByPeerURL(last.Members, v.PeerURL(name)); !listed || m.IsJoining() {
 		for _, h := range v.Wanted.Hosts {
 			member.Extend(q, settingsQuestion(v, h.Name, view.InstallationOn(v, h.Name).Next.Values))
 		}

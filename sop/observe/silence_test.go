@@ -122,9 +122,9 @@ func TestADeadHostCostsOneTimeout(t *testing.T) {
 	withDeadHost(t, "in observations", func(o *outage) {
 		for range 5 {
 			v := o.observeAll()
-			require.Contains(o.t, view.HostOrZero(v, deadHost).Problem, "timed out")
+			require.Contains(o.t, v.HostOrZero(deadHost).Problem, "timed out")
 			require.NotEmpty(o.t, v.LookAt(deadHost).Problem)
-			require.Contains(o.t, view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[deadHost+":2380"], "timeout")
+			require.Contains(o.t, v.HostOrZero(fake.Hosts[0]).Facts.Dials[deadHost+":2380"], "timeout")
 		}
 		_, err := o.site.QueryHost(o.context(), o.site.LastObservation(), deadHost, host.Question{Addrs: true})
 		require.ErrorIs(o.t, err, host.ErrUnreachable)
@@ -139,12 +139,12 @@ func TestADeadHostCostsOneTimeout(t *testing.T) {
 		require.EqualValues(o.t, 1, o.dials.Load())
 	})
 	withDeadHost(t, "the hosts that could not connect to it are not inspected again for that", func(o *outage) {
-		first := view.HostOrZero(o.observeAll(), fake.Hosts[0])
+		first := o.observeAll().HostOrZero(fake.Hosts[0])
 		o.observeAll()
-		second := view.HostOrZero(o.site.LastObservation(), fake.Hosts[0])
+		second := o.site.LastObservation().HostOrZero(fake.Hosts[0])
 		require.True(o.t, second.Taken.After(first.Taken))
 		filled := o.observe(view.Scope{AllHosts: true, Reach: true, Fill: true})
-		require.Equal(o.t, second.Taken, view.HostOrZero(filled, fake.Hosts[0]).Taken)
+		require.Equal(o.t, second.Taken, filled.HostOrZero(fake.Hosts[0]).Taken)
 	})
 	withDeadHost(t, "in status", func(o *outage) {
 		o.forget()
@@ -168,8 +168,8 @@ func TestTheEndOfASilence(t *testing.T) {
 		o.set(true, true)
 		afterARetry()
 		v := o.observeAll()
-		require.True(o.t, view.HostOrZero(v, deadHost).Reachable())
-		require.Empty(o.t, view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[deadHost+":2380"])
+		require.True(o.t, v.HostOrZero(deadHost).Reachable())
+		require.Empty(o.t, v.HostOrZero(fake.Hosts[0]).Facts.Dials[deadHost+":2380"])
 		_, wasSilent := o.site.SilentFor(deadHost)
 		require.False(o.t, wasSilent)
 	})
@@ -194,7 +194,7 @@ func TestTheEndOfASilence(t *testing.T) {
 		o.denies.Store(true)
 		afterARetry()
 		retries := o.retries.Load()
-		require.Contains(o.t, view.HostOrZero(o.observeAll(), deadHost).Problem, "Permission denied")
+		require.Contains(o.t, o.observeAll().HostOrZero(deadHost).Problem, "Permission denied")
 		afterARetry()
 		require.Equal(o.t, retries, o.retries.Load(), "denied logins can get the admin host banned")
 	})
@@ -208,7 +208,7 @@ func TestTheEndOfASilence(t *testing.T) {
 		o.set(false, false)
 		o.observeAll()
 		o.set(true, true)
-		require.True(o.t, view.HostOrZero(o.observe(ofStep), deadHost).Reachable())
+		require.True(o.t, o.observe(ofStep).HostOrZero(deadHost).Reachable())
 	})
 	row("the run has ended", func(o *outage) {
 		o.forget()

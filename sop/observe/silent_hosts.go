@@ -175,7 +175,7 @@ func peerOwners(v view.View) map[string]string {
 // answered yet. A later observation would try them anyway, and now the timeouts run at the same time.
 func (s *Observer) askAboutSilentMembers(q *host.Question, v, last view.View, from string) {
 	for _, l := range last.Looks {
-		isUninspected := l.Host != "" && l.Host != from && view.HostOrZero(last, l.Host).Taken.IsZero()
+		isUninspected := l.Host != "" && l.Host != from && last.HostOrZero(l.Host).Taken.IsZero()
 		if l.Answers() || !isUninspected {
 			continue
 		}
@@ -235,5 +235,5 @@ func (s *Observer) retryMember(ctx context.Context, endpoint string) error {
 // hasNoConnection reports whether an attempt to connect has got no answer. gRPC repeats that error at once, but a
 // new connection to the same address would wait again.
 func hasNoConnection(err error) bool {
-	return view.FailedWith(view.Look{Problem: err.Error()}, view.FailedDial) && view.HostFailedWith(err.Error(), view.FailedNoAnswer)
+	return view.Look{Problem: err.Error()}.FailedWith(view.FailedDial) && view.HostFailedWith(err.Error(), view.FailedNoAnswer)
 }

@@ -49,7 +49,7 @@ func (s *Observer) findSuccessors(ctx context.Context, v view.View) (all []view.
 // expects etcd where the inventory's hosts had it.
 func (s *Observer) inspectSuccessor(ctx context.Context, v view.View, found *view.Successor) []view.Forward {
 	name := view.HostOfURL(found.Endpoint)
-	unit, dirs := view.UnitName(v, view.AnyHost), view.DataDirs(v.Spec(name))
+	unit, dirs := v.UnitName(view.AnyHost), view.DataDirs(v.Spec(name))
 	facts, err := s.queryOutsider(ctx, v, name, host.Question{Files: []string{config.EnvPath}, Units: []string{unit}, Dirs: dirs})
 	if err != nil {
 		found.Problem = textfmt.FirstLine(err.Error())

@@ -119,7 +119,7 @@ func (o Ending) followUps() []advice.Note {
 	case o.Err == nil:
 		return engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View)
 	case o.Result.Changed:
-		return plan.FollowUpsOf(o.Result.Plan)
+		return o.Result.Plan.FollowUps()
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (o Ending) currentPlanText() string {
 // leftBehindText names the fences and the pauses that the line about safety leaves out.
 func (o Ending) leftBehindText(began plan.Plan, safety string, causes []diagnose.Diagnosed) string {
 	v := o.Result.View
-	if !view.ReadsPostgresData(v) {
+	if !v.ReadsPostgresData {
 		return ""
 	}
 	left := slices.Concat(step.FencesLeft(v), o.unseenFences(began))
@@ -184,7 +184,7 @@ func (o Ending) missingPrimariesText() string {
 func (o Ending) subjectIsJoining() bool {
 	return slices.ContainsFunc(o.Result.Plan.Subjects, func(h string) bool {
 		m, listed := o.Result.View.At(h)
-		return listed && view.IsJoining(m)
+		return listed && m.IsJoining()
 	})
 }
 
@@ -257,8 +257,8 @@ func (o Ending) openSteps(began plan.Plan) []plan.Step {
 	if !o.observed() {
 		return nil
 	}
-	stillOpen := plan.PendingSteps(began, o.Result.View)
-	open := slices.DeleteFunc(plan.PendingSteps(o.Result.Plan, o.Result.View), func(s plan.Step) bool {
+	stillOpen := began.PendingSteps(o.Result.View)
+	open := slices.DeleteFunc(o.Result.Plan.PendingSteps(o.Result.View), func(s plan.Step) bool {
 		if save, ok := s.Act.(plan.SaveSnapshot); ok && save.To == "" {
 			return true
 		}

@@ -84,7 +84,7 @@ func acceptedCall(v view.View, call advice.Command) (advice.Command, *plan.Refus
 func lacksMemberFacts(v view.View, name string) bool {
 	h, isObserved := v.Host(name)
 	_, isWanted := v.Wanted.Host(name)
-	isOnlyClient := h.Reachable() && !isWanted && !view.IsSubject(v, name) && !view.IsMemberHost(v, name)
+	isOnlyClient := h.Reachable() && !isWanted && !v.IsSubject(name) && !v.IsMemberHost(name)
 	return !isObserved || isOnlyClient
 }
 

@@ -207,7 +207,7 @@ func Header(v view.View, place string) string {
 	}
 	n := v.Votes()
 	s += fmt.Sprintf(" (%s), etcd %s, %d of %d voters alive, ", view.ID(v.ClusterID()), textfmt.OrNone(strings.Join(v.Versions(), ", ")), n.Alive(), n.Voters)
-	switch spare := view.SpareVoters(v); {
+	switch spare := v.SpareVoters(); {
 	case !n.HasQuorum():
 		s += "NO QUORUM"
 	case spare == 0:

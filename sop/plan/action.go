@@ -30,7 +30,7 @@ func (a On) String() string { return a.Act.String() + " on " + a.Host }
 func (a On) ByHand(v view.View) []string {
 	act := a.Act
 	if w, writes := act.(host.WriteFile); writes && w.KeepAccess {
-		if f := view.HostOrZero(v, a.Host).Facts.Files[w.Path]; f.Exists && f.Owner != "" {
+		if f := v.HostOrZero(a.Host).Facts.Files[w.Path]; f.Exists && f.Owner != "" {
 			w.Owner, w.Group, w.Mode = f.Owner, f.Group, f.Mode
 			act = w
 		}

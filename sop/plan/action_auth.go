@@ -32,8 +32,8 @@ func (a AddLogin) ByHand(v view.View) []string {
 // OwnedPasswordFile gives etcd.pass its owner and mode. A host without a member may have no
 // group for etcd.
 func OwnedPasswordFile(v view.View, name string) config.OwnedFile {
-	o := view.LayoutOn(v, name).Place(config.PassFile())
-	if _, wanted := v.Wanted.Host(name); !wanted && !IsMemberHost(v, name) && !view.IsSubject(v, name) {
+	o := v.LayoutOn(name).Place(config.PassFile())
+	if _, wanted := v.Wanted.Host(name); !wanted && !IsMemberHost(v, name) && !v.IsSubject(name) {
 		o.Group, o.Mode = "root", 0o600
 	}
 	return o

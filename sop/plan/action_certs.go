@@ -28,16 +28,16 @@ const (
 
 // IsManagedCert reports whether a file on a host is a certificate that etcdrill issues.
 func IsManagedCert(v view.View, h, file string) bool {
-	return slices.ContainsFunc(view.ManagedPairs(v, h), func(p view.KeyPair) bool { return p.Cert == file })
+	return slices.ContainsFunc(v.ManagedPairs(h), func(p view.KeyPair) bool { return p.Cert == file })
 }
 
 // PreviousCert returns the certificate whose identity a new one has to keep, or nil.
 func PreviousCert(p view.KeyPair, v view.View) *x509.Certificate {
 	cert := p.CertOnHost(v)
-	if view.IsForOldAddress(v, p.Host, cert) { // another member may have that address now
+	if v.IsForOldAddress(p.Host, cert) { // another member may have that address now
 		return certs.Leaf(cert)
 	}
-	if !view.HasOwnTLSFiles(v, p.Host) || !p.MatchesHost(v, cert) &&
+	if !v.HasOwnTLSFiles(p.Host) || !p.MatchesHost(v, cert) &&
 		(p.MatchesHost(v, p.StoredCert(v)) || slices.ContainsFunc(p.Siblings(v), func(o view.KeyPair) bool { return o.MatchesHost(v, cert) })) {
 		return nil // it is another member's
 	}
@@ -48,9 +48,9 @@ func PreviousCert(p view.KeyPair, v view.View) *x509.Certificate {
 func CertTemplate(p view.KeyPair, v view.View) *x509.Certificate {
 	var siblings []certs.Sibling
 	for _, o := range p.Siblings(v) {
-		siblings = append(siblings, certs.Sibling{Owner: view.CertOwner(v, o.Host), Cert: certs.Leaf(o.CertOnHost(v))})
+		siblings = append(siblings, certs.Sibling{Owner: v.CertOwner(o.Host), Cert: certs.Leaf(o.CertOnHost(v))})
 	}
-	t, owner := PreviousCert(p, v), view.CertOwner(v, p.Host)
+	t, owner := PreviousCert(p, v), v.CertOwner(p.Host)
 	switch {
 	case t != nil:
 	case p.MatchesHost(v, p.StoredCert(v)):
@@ -66,7 +66,7 @@ func CertTemplate(p view.KeyPair, v view.View) *x509.Certificate {
 
 // ByHand implements Act.
 func (a IssueCert) ByHand(v view.View) (lines []string) {
-	for _, p := range view.ManagedPairs(v, a.Host) {
+	for _, p := range v.ManagedPairs(a.Host) {
 		t := CertTemplate(p, v)
 		var names []string
 		for _, ip := range t.IPAddresses {
@@ -93,7 +93,7 @@ func (a RenewCert) String() string { return "issue a new certificate for " + a.H
 
 // ByHand implements Act.
 func (a RenewCert) ByHand(v view.View) (lines []string) {
-	for _, p := range view.ManagedPairs(v, a.Host) {
+	for _, p := range v.ManagedPairs(a.Host) {
 		request := CommandOnHost(v, a.Host, shell.Sprintf("openssl x509 -x509toreq -copy_extensions copy -in %s -signkey %s", p.Cert, p.Key))
 		lines = append(lines, request+" > member.csr", signCommand(v, "member.csr", p.FileName(v)))
 	}

@@ -87,7 +87,7 @@ func (a PutBack) String() string {
 
 // ByHand implements Act.
 func (a PutBack) ByHand(v view.View) []string {
-	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", VIPManagerClient(view.HostOrZero(v, a.Host)).Path)+"   # only if the VIP does not come up: dcs-endpoints as before")}
+	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", VIPManagerClient(v.HostOrZero(a.Host)).Path)+"   # only if the VIP does not come up: dcs-endpoints as before")}
 }
 
 // A running Patroni discovers the members itself, as long as one member that it knows is
@@ -105,5 +105,5 @@ func (a TellPatroni) String() string { return "reload Patroni on " + a.Host }
 
 // ByHand implements Act.
 func (a TellPatroni) ByHand(v view.View) []string {
-	return []string{CommandOnHost(v, a.Host, shell.Sprintf("systemctl reload %s", view.PatroniClient(view.HostOrZero(v, a.Host)).Unit))}
+	return []string{CommandOnHost(v, a.Host, shell.Sprintf("systemctl reload %s", v.HostOrZero(a.Host).PatroniClient().Unit))}
 }

@@ -48,7 +48,7 @@ func (a Refresh) ByHand(v view.View) []string {
 	case OtherClientConf:
 		line += "   # " + strings.Join(WantedEndpoints(a, v), ",")
 	default:
-		form := view.LayoutOn(v, a.Host).Form
+		form := v.LayoutOn(a.Host).Form
 		line += initialClusterComment(form, initialCluster(WantedPeers(a, v)), "existing")
 	}
 	return []string{CommandOnHost(v, a.Host, line)}
@@ -57,7 +57,7 @@ func (a Refresh) ByHand(v view.View) []string {
 // Diff returns the change to a client's file. It is empty if nothing changes or the change
 // is not known yet.
 func (a Refresh) Diff(v view.View) string {
-	f := view.HostOrZero(v, a.Host).Facts.Files[RefreshPath(a)]
+	f := v.HostOrZero(a.Host).Facts.Files[RefreshPath(a)]
 	if !isClientConfig(a.File) || !f.Exists {
 		return ""
 	}
@@ -109,7 +109,7 @@ func (a Refresh) withNewAddresses(v view.View) view.View {
 
 // atWantedPort returns what becomes of a client URL of the member on a host.
 func atWantedPort(v view.View, name, url string) string {
-	if !slices.Contains(view.RolloutClientPorts(v, name), view.EndpointPort(url)) {
+	if !slices.Contains(v.RolloutClientPorts(name), view.EndpointPort(url)) {
 		return url
 	}
 	return view.AtPort(url, view.EndpointPort(view.InstallationOn(v, name).Wanted.ClientURL))
@@ -145,7 +145,7 @@ func initialPeers(v view.View, joining []string, without ...string) []config.Pee
 		name := m.Name
 		if name == "" || slices.Contains(joining, h) {
 			name = v.MemberName(h)
-		} else if view.SharesName(v, m) { // etcd would take both for one member, and matches by URL
+		} else if v.SharesName(m) { // etcd would take both for one member, and matches by URL
 			name += "-" + view.ID(m.ID)
 		}
 		for _, u := range m.PeerURLs {
@@ -212,7 +212,7 @@ func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error
 		return withOwnPort(v, a.Host, content, have), nil
 	}
 	endpoints := WantedEndpoints(a, v)
-	if PatroniReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Etcd.ByURL {
+	if PatroniReading(v.HostOrZero(a.Host), RefreshPath(a)).Etcd.ByURL {
 		running := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return CountLiveVotersIn(v, []string{e}, nil) == 0 })
 		endpoints = append(running, slices.DeleteFunc(endpoints, func(e string) bool { return slices.Contains(running, e) })...)
 	}

@@ -40,7 +40,7 @@ func (a TagPatroni) ByHand(v view.View) []string {
 }
 
 func (a TagPatroni) instance(v view.View) (clients.PatroniInstance, error) {
-	all := view.PatroniInstances(view.HostOrZero(v, a.Host))
+	all := v.HostOrZero(a.Host).PatroniInstances()
 	at := slices.IndexFunc(all, func(i clients.PatroniInstance) bool { return i.Path == a.File })
 	if at < 0 {
 		return clients.PatroniInstance{}, fmt.Errorf("no Patroni on %s is known to read %s", a.Host, a.File)
@@ -54,7 +54,7 @@ func (a TagPatroni) HostActs(v view.View) (acts []host.Act, err error) {
 	if err != nil {
 		return nil, err
 	}
-	h := view.HostOrZero(v, a.Host)
+	h := v.HostOrZero(a.Host)
 	fence := view.FenceOf(h, i.Unit)
 	fence.By = cmp.Or(fence.By, a.By)
 	fence.Tagged = !a.Remove

@@ -39,7 +39,7 @@ func (a Install) ByHand(v view.View) []string {
 		if listed || a.State == "new" {
 			members = initialCluster(ConfigToInstall(v, a).Initial)
 		}
-		form := view.LayoutOn(v, a.Host).Form
+		form := v.LayoutOn(a.Host).Form
 		line += initialClusterComment(form, members, a.State)
 		if a.State == "new" {
 			line += "; " + spellSetting(form, "initial-cluster-token", a.Token)
@@ -101,7 +101,7 @@ func IsTLSFile(f view.File) bool {
 
 // installTLSByHand is Install.ByHand for a TLS file.
 func installTLSByHand(v view.View, a Install) []string {
-	facts, o := view.HostOrZero(v, a.Host).Facts, view.LayoutOn(v, a.Host).Place(view.DefaultOwnedFile(a.File))
+	facts, o := v.HostOrZero(a.Host).Facts, v.LayoutOn(a.Host).Place(view.DefaultOwnedFile(a.File))
 	if f := facts.Files[InstallPath(a)]; f.Exists && f.Problem == "" || facts.Sums[InstallPath(a)] != "" {
 		return []string{CommandOnHost(v, a.Host, shell.Sprintf("cp -p --backup=numbered %s %s", InstallPath(a), config.KeptPath(InstallPath(a)))), CommandOnHost(v, a.Host, shell.Sprintf("cp NEW %s", InstallPath(a)))}
 	}

@@ -38,7 +38,7 @@ func SettingChanges(have, wanted settings.Values) []settingChange {
 // PendingSettingChanges are what reloadConfig -settings changes on a host. It also removes
 // force-new-cluster, which no inventory can ask for.
 func PendingSettingChanges(v view.View, name string) (settings.Config, []settingChange, error) {
-	c, err := view.SettingsOn(v, name)
+	c, err := v.SettingsOn(name)
 	if err != nil {
 		return c, nil, RefuseUnknownSettings(name, err)
 	}
@@ -70,7 +70,7 @@ func (a EditSettings) Changes(v view.View) (settings.Config, []settingChange, er
 	if a.Values == nil {
 		return PendingSettingChanges(v, a.Host)
 	}
-	c, err := view.SettingsOn(v, a.Host)
+	c, err := v.SettingsOn(a.Host)
 	if err != nil && len(c.Values) == 0 {
 		return c, nil, RefuseUnknownSettings(a.Host, err)
 	}
@@ -83,7 +83,7 @@ func (a EditSettings) Changes(v view.View) (settings.Config, []settingChange, er
 
 // ByHand implements Act.
 func (a EditSettings) ByHand(v view.View) []string {
-	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", view.LayoutOn(v, a.Host).Conf))}
+	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", v.LayoutOn(a.Host).Conf))}
 }
 
 // SetAsideOldData sets aside a directory from which a member's data has moved. It discards no copy of
@@ -100,13 +100,13 @@ func (RecordCopies) ByHand(view.View) []string { return nil }
 
 // Write returns the record's new version.
 func (a RecordCopies) Write(v view.View) host.WriteFile {
-	record := view.RolloutOn(v, a.Host)
+	record := v.RolloutOn(a.Host)
 	copied := map[string]time.Time{}
 	maps.Copy(copied, record.Copied)
 	for _, m := range view.InstallationOn(v, a.Host).Wanted.Moves {
 		delete(copied, m.From.Path) // it is the original now
-		copied[m.To.Path] = view.HostOrZero(v, a.Host).Facts.Dirs[m.From.Path].Changed.UTC()
+		copied[m.To.Path] = v.HostOrZero(a.Host).Facts.Dirs[m.From.Path].Changed.UTC()
 	}
 	record.Copied = copied
-	return record.Write(view.LayoutOn(v, a.Host))
+	return record.Write(v.LayoutOn(a.Host))
 }

@@ -8,8 +8,8 @@ type FinalError struct{ Err error }
 func (e FinalError) Error() string { return e.Err.Error() }
 func (e FinalError) Unwrap() error { return e.Err }
 
-// AttemptOf identifies a step across the plans of one run.
-func AttemptOf(s Step) view.Attempt {
+// Attempt identifies a step across the plans of one run.
+func (s Step) Attempt() view.Attempt {
 	return view.Attempt{StepID: string(s.ID), Host: s.Host, Prefix: s.Prefix}
 }
 

@@ -22,7 +22,7 @@ func ChangedPaths(a Act, v view.View) []string {
 	case Refresh:
 		return []string{RefreshPath(a)}
 	case EditSettings:
-		return []string{view.LayoutOn(v, a.Host).Conf}
+		return []string{v.LayoutOn(a.Host).Conf}
 	case CopyProgram:
 		return []string{a.ToPath}
 	case CopyFile:
@@ -68,6 +68,6 @@ func pathsChangedBy(a host.Act) []string {
 // LeavesLoginFiles reports whether etcdctl.sh and etcd.pass on a host are left to another cluster. A host has
 // only one of each, so on a shared host they are this cluster's only if etcdctl.sh lists it.
 func LeavesLoginFiles(v view.View, name string) bool {
-	env := view.HostOrZero(v, name).Facts.Files[config.EnvPath]
-	return view.IsSharedHost(v, name) && !ListsThisCluster(v, name, view.EnvFile, env.Content)
+	env := v.HostOrZero(name).Facts.Files[config.EnvPath]
+	return v.IsSharedHost(name) && !ListsThisCluster(v, name, view.EnvFile, env.Content)
 }

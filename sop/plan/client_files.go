@@ -41,7 +41,7 @@ func EndpointListHosts(v view.View) []string {
 		listed[name] = true
 	}
 	for _, name := range append(PostgresHosts(v), slices.Sorted(maps.Keys(v.Wanted.ClientFiles))...) {
-		if !listed[name] && (view.HostOrZero(v, name).Reachable() || !IsFormerHost(v, name)) {
+		if !listed[name] && (v.HostOrZero(name).Reachable() || !IsFormerHost(v, name)) {
 			names, listed[name] = append(names, name), true
 		}
 	}
@@ -86,7 +86,7 @@ var ClientFileKinds = map[clients.Kind]view.File{clients.Patroni: view.PatroniCo
 
 // VIPManagerClient returns the vip-manager that etcdrill manages on a host.
 func VIPManagerClient(h view.HostView) clients.Client {
-	return view.ManagedClient(h, clients.VIPManager)
+	return h.ManagedClient(clients.VIPManager)
 }
 
 // ClientReading returns the client that reads a file, or the zero Client.
@@ -127,5 +127,5 @@ func PostgresHosts(v view.View) (names []string) {
 // IsFormerHost reports whether a host is recorded as having clients, but is no longer in the
 // inventory.
 func IsFormerHost(v view.View, name string) bool {
-	return slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
+	return slices.ContainsFunc(v.FormerHosts(), func(c view.ClientHost) bool { return c.Name == name })
 }

@@ -60,7 +60,7 @@ func ClientLoginsOn(v view.View, h view.HostView) (all []ClientCredentials) {
 
 // CheckLoginReadable returns an error if only root can read one of the sources of a client's login.
 func CheckLoginReadable(v view.View, c ClientCredentials) error {
-	facts := view.HostOrZero(v, c.Host).Facts
+	facts := v.HostOrZero(c.Host).Facts
 	return view.CheckReadableIn(c.Host, facts, slices.Concat(c.Client.Files(facts), facts.Units[c.Client.Unit].EnvFiles)...)
 }
 
@@ -95,7 +95,7 @@ func InventoryPassword(v view.View, name string) string {
 
 // scopeOf returns the scope of a client's keys. With Citus, the key of vip-manager is one level below it.
 func scopeOf(v view.View, c ClientCredentials) string {
-	for _, other := range ClientLoginsOn(v, view.HostOrZero(v, c.Host)) {
+	for _, other := range ClientLoginsOn(v, v.HostOrZero(c.Host)) {
 		if other.Writes && other.Prefix != "" && strings.HasPrefix(c.Prefix, other.Prefix) {
 			return path.Base(other.Prefix)
 		}
@@ -123,7 +123,7 @@ func (a WriteClientLogin) ByHand(v view.View) []string {
 
 // Login returns what the client has now.
 func (a WriteClientLogin) Login(v view.View) (ClientCredentials, error) {
-	for _, c := range ClientLoginsOn(v, view.HostOrZero(v, a.Host)) {
+	for _, c := range ClientLoginsOn(v, v.HostOrZero(a.Host)) {
 		if c.Path == a.Path {
 			return c, nil
 		}
@@ -140,12 +140,12 @@ func (a WriteClientLogin) Write(v view.View) (host.WriteFile, error) {
 	if c = PlannedLogin(v, c); c.Password == "" {
 		return host.WriteFile{}, fmt.Errorf("the inventory has no %s for %s", varname.ClientPassword, a.Host)
 	}
-	f, err := c.Client.WithLogin(view.HostOrZero(v, a.Host).Facts, c.User, c.Password)
+	f, err := c.Client.WithLogin(v.HostOrZero(a.Host).Facts, c.User, c.Password)
 	return host.WriteFile{Path: a.Path, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
 }
 
 func (a WriteClientLogin) changesAccess(v view.View, w host.WriteFile) bool {
-	f := view.HostOrZero(v, a.Host).Facts.Files[a.Path]
+	f := v.HostOrZero(a.Host).Facts.Files[a.Path]
 	return f.Mode != w.Mode // the owner and the group only change with it
 }
 

@@ -61,12 +61,12 @@ func KnownClients(v view.View) []ClientTLS {
 		if err != nil {
 			continue // a safeguard reports this
 		}
-		for _, a := range ClientTLSConfigs(view.HostOrZero(v, name)) {
+		for _, a := range ClientTLSConfigs(v.HostOrZero(name)) {
 			f := facts.Files[RefreshPath(a)]
 			if !f.Exists || f.Problem != "" {
 				continue
 			}
-			c, ok := ClientTLSOf(view.HostOrZero(v, name), a)
+			c, ok := ClientTLSOf(v.HostOrZero(name), a)
 			if !ok || !hasTLSWithMembers(v, c, a, facts.Files) {
 				continue
 			}
@@ -101,5 +101,5 @@ type PEMFile struct{ Host, Path string }
 
 // IsMemberFile reports whether f is the CA file or a managed certificate of the member on its host.
 func IsMemberFile(v view.View, f PEMFile) bool {
-	return IsMemberHost(v, f.Host) && (f.Path == view.LayoutOn(v, f.Host).CA || IsManagedCert(v, f.Host, f.Path))
+	return IsMemberHost(v, f.Host) && (f.Path == v.LayoutOn(f.Host).CA || IsManagedCert(v, f.Host, f.Path))
 }

@@ -24,7 +24,7 @@ func InstanceMayUseCluster(v view.View, h view.HostView, i clients.PatroniInstan
 		return true
 	case !i.UsesEtcd():
 		return false
-	case len(i.Etcd.Endpoints) == 0 || i.Etcd.UseProxies || view.IsBehindProxy(h, i.Path):
+	case len(i.Etcd.Endpoints) == 0 || i.Etcd.UseProxies || h.IsBehindProxy(i.Path):
 		return true
 	}
 	urls := KnownURLs(v, h.Name)

@@ -164,7 +164,7 @@ func ConsentFor(v view.View, verb, command string) *Consent {
 func LacksData(v view.View, name string) bool {
 	hv, _ := v.Host(name)
 	c, err := view.InstallationOn(v, hv.Name).Configured()
-	if err != nil || hv.Facts.Units[view.UnitName(v, name)].Enabled != "enabled" || len(view.WALHead(hv.Facts, v.Spec(name))) > 0 {
+	if err != nil || hv.Facts.Units[v.UnitName(name)].Enabled != "enabled" || len(view.WALHead(hv.Facts, v.Spec(name))) > 0 {
 		return false
 	}
 	own := slices.ContainsFunc(c.Initial, func(p config.Peer) bool { return v.HostOf(view.Member{PeerURLs: []string{p.URL}}) == name })

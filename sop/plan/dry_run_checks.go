@@ -30,7 +30,7 @@ type failedCheck struct {
 }
 
 // FirstCheck returns the safeguards that a run checks before its first change.
-func FirstCheck(p Plan, v view.View) []Safeguard {
+func (p Plan) FirstCheck(v view.View) []Safeguard {
 	if p.Empty() {
 		return p.Reached
 	}
@@ -41,7 +41,7 @@ func FirstCheck(p Plan, v view.View) []Safeguard {
 // failedChecks evaluates the FirstCheck. Every form of a dry run reports this one result: the
 // summary, the text, the last lines and the JSON.
 func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
-	check := FirstCheck(p, v)
+	check := p.FirstCheck(v)
 	isConsequence := followsFromUnreachableHost(check, v)
 	for _, s := range check {
 		why := s.Holds(v)
@@ -193,7 +193,7 @@ func resultNaming(names string, checks []failedCheck) string {
 // leaves out safeguards that may only need time.
 func (p Plan) Objections(v view.View, names ...string) []*Refusal {
 	var all []*Refusal
-	missing := missingWaivers(FirstCheck(p, v), v, names)
+	missing := missingWaivers(p.FirstCheck(v), v, names)
 	for _, c := range p.failedChecks(v, names) {
 		if c.outcome == checkRefuses {
 			all = append(all, refusalOf(v, c.safeguard, c.why).withWaivers(missing, names))

@@ -68,7 +68,7 @@ func (r *editReader) editOf(s Step) fileEdit {
 }
 
 func (r *editReader) file(name, path string) host.File {
-	return view.HostOrZero(r.view, name).Facts.Files[path]
+	return r.view.HostOrZero(name).Facts.Files[path]
 }
 
 // exists reports whether a file was read, and no earlier step removes or replaces it.
@@ -98,7 +98,7 @@ func (r *editReader) writtenFile(name string, write host.WriteFile) (edit fileEd
 	if !write.Secret && r.exists(name, write.Path) {
 		edit = editBetween(write.Path, r.file(name, write.Path).Content, write.Content)
 	}
-	if write.Path == view.LayoutOn(r.view, name).Conf {
+	if write.Path == r.view.LayoutOn(name).Conf {
 		r.view = view.WithEditedConf(r.view, name, write.Content)
 	}
 	return edit
@@ -138,7 +138,7 @@ func (r *editReader) settingsAround(a Act) (before, after settings.Values, conte
 	if err != nil { // a safeguard reports it
 		return nil, nil, nil
 	}
-	form := view.LayoutOn(r.view, HostOfAct(a)).Form
+	form := r.view.LayoutOn(HostOfAct(a)).Form
 	before, isParsed := member.SettingsIn(form, r.file(HostOfAct(a), w.Path).Content)
 	if !isParsed {
 		return nil, nil, nil

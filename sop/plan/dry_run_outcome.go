@@ -181,8 +181,8 @@ func postgresEffect(v view.View, steps []Step, checks []failedCheck) string {
 func arePrimariesPaused(v view.View) bool {
 	isPaused := map[string]bool{}
 	for _, p := range v.Wanted.Postgres {
-		status, _ := view.PatroniStatusOn(v, p.Host) // it is zero without an answer
-		if view.PostgresStateOn(v, p.Host).Leads() {
+		status, _ := v.PatroniStatusOn(p.Host) // it is zero without an answer
+		if v.PostgresStateOn(p.Host).Leads() {
 			isPaused[p.Cluster] = status.Paused
 		}
 	}

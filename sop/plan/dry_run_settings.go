@@ -16,7 +16,7 @@ func (r *editReader) changedSettings(a Act) map[string]string {
 		after = RenderedSettings(ConfigToInstall(r.view, install))
 	} else if content := r.writtenConf(a); content != nil {
 		name := HostOfAct(a)
-		layout := view.LayoutOn(r.view, name)
+		layout := r.view.LayoutOn(name)
 		before, _ = member.SettingsIn(layout.Form, r.file(name, layout.Conf).Content)
 		after, _ = member.SettingsIn(layout.Form, content) // the step's safeguards report an invalid file
 		r.view = view.WithEditedConf(r.view, name, content)
@@ -42,7 +42,7 @@ func (r *editReader) writtenConf(a Act) []byte {
 	switch a := a.(type) {
 	case On:
 		write, _ := a.Act.(host.WriteFile)
-		if write.Path != "" && write.Path == view.LayoutOn(r.view, a.Host).Conf {
+		if write.Path != "" && write.Path == r.view.LayoutOn(a.Host).Conf {
 			return write.Content
 		}
 	case EditSettings:

@@ -45,7 +45,7 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 	if names := safeguardNames(p.Needs); names != "" && !p.Empty() {
 		b.WriteString(textfmt.WrapList("   preflight checks: ", names))
 	}
-	for _, note := range append(p.noteLines(checks), SummarizedWarnings(p)...) {
+	for _, note := range append(p.noteLines(checks), p.SummarizedWarnings()...) {
 		fmt.Fprintf(&b, "   %s\n", strings.Join(textfmt.Lines(note), "\n     "))
 	}
 	if p.Empty() {
@@ -73,7 +73,7 @@ func (p Plan) noteLines(checks []failedCheck) []string {
 	}
 	lines := advice.NoteTexts(failures)
 	var said textfmt.Said
-	for _, group := range advice.GroupNotes(NotesOf(p)) {
+	for _, group := range advice.GroupNotes(p.Notes()) {
 		label := "warning: "
 		if group.Kind == advice.Information {
 			label = "note: "

@@ -60,7 +60,7 @@ func KnownURLs(v view.View, name string) []string {
 			urls = append(urls, v.ClientURL(removed))
 		}
 	}
-	return slices.Concat(urls, view.RestoreInProgress(v).OldEndpoints, view.OldClientURLs(v, view.AddressChanges(v)))
+	return slices.Concat(urls, v.RestoreInProgress().OldEndpoints, v.OldClientURLs(v.AddressChanges()))
 }
 
 // listStatus is the relation of a client's file to this cluster.
@@ -85,11 +85,11 @@ func ListStatusOf(v view.View, a Refresh) (listStatus, error) {
 	if why := view.CheckReadableIn(a.Host, facts, append(slices.Clone(facts.Units[ClientUnit(v, a)].EnvFiles), RefreshPath(a))...); why != nil {
 		return ListNotEditable, why
 	}
-	if view.IsBehindProxy(view.HostOrZero(v, a.Host), RefreshPath(a)) {
+	if v.HostOrZero(a.Host).IsBehindProxy(RefreshPath(a)) {
 		return ListProxied, nil
 	}
 	f := facts.Files[RefreshPath(a)]
-	if o, found := FindOverride(view.HostOrZero(v, a.Host), RefreshPath(a)); found {
+	if o, found := FindOverride(v.HostOrZero(a.Host), RefreshPath(a)); found {
 		own, _ := EndpointsIn(a.File, f.Content)
 		return overrideStatus(v, a, o, own)
 	}
@@ -129,7 +129,7 @@ func staysWithOwnMember(v view.View, a Refresh, endpoints []string) bool {
 
 // followsOwnPort reports whether such a client is a Patroni or etcdctl whose member changes its port.
 func followsOwnPort(v view.View, a Refresh, endpoints []string) bool {
-	changesPort := a.AsWanted && len(view.RolloutClientPorts(v, a.Host)) > 0
+	changesPort := a.AsWanted && len(v.RolloutClientPorts(a.Host)) > 0
 	canFollow := a.File == view.PatroniConf || a.File == view.EnvFile
 	return changesPort && canFollow && staysWithOwnMember(v, a, endpoints)
 }
@@ -138,7 +138,7 @@ func followsOwnPort(v view.View, a Refresh, endpoints []string) bool {
 // loopback address. That does not show which other members the client can reach, or whether it
 // can use TLS, so such a list must be edited by hand.
 func listsOnlyLoopback(v view.View, name string, endpoints []string) bool {
-	ports := append([]int{v.Spec(name).ClientPort}, view.RolloutClientPorts(v, name)...)
+	ports := append([]int{v.Spec(name).ClientPort}, v.RolloutClientPorts(name)...)
 	return len(endpoints) > 0 && !slices.ContainsFunc(endpoints, func(e string) bool {
 		return !view.IsHostLocal(e) || view.IsWildcard(e) || !slices.Contains(ports, view.EndpointPort(e))
 	})
@@ -151,7 +151,7 @@ func usesOwnMember(v view.View, a Refresh, endpoints []string) bool {
 	if a.File != view.PatroniConf || len(endpoints) != 1 || !ListsMember(v, endpoints, a.Host, m) {
 		return false
 	}
-	return PatroniReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Etcd.OneHost
+	return PatroniReading(v.HostOrZero(a.Host), RefreshPath(a)).Etcd.OneHost
 }
 
 // hadMemberOnHost reports whether the member on a's host is being removed, or was removed by a run

@@ -33,7 +33,7 @@ func (o EndpointOverride) String() string {
 
 // ClientUnit returns the unit of the program that reads a client's file, or "" if there is none.
 func ClientUnit(v view.View, a Refresh) string {
-	return ClientReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Unit
+	return ClientReading(v.HostOrZero(a.Host), RefreshPath(a)).Unit
 }
 
 // FindOverride finds the endpoint list that a client uses instead of the one in its file.
@@ -95,7 +95,7 @@ func checkOverrideAfterChange(v view.View, a Refresh, o EndpointOverride) error 
 	if after == 0 || after < least && after < CountLiveVotersIn(v, o.Endpoints, nil) {
 		return fmt.Errorf("%s, which overrides %s: only %d of them would be available voters after the change", o, RefreshPath(a), after)
 	}
-	if u := view.HostOrZero(v, a.Host).Facts.Units[ClientUnit(v, a)]; a.File == view.VIPConf && len(a.Without) > 0 && u.PID != 0 && o.ChangedAt.After(u.Since) {
+	if u := v.HostOrZero(a.Host).Facts.Units[ClientUnit(v, a)]; a.File == view.VIPConf && len(a.Without) > 0 && u.PID != 0 && o.ChangedAt.After(u.Since) {
 		return fmt.Errorf("%s, and vip-manager was started before that file was changed, so its current endpoints are unknown", o)
 	}
 	return nil

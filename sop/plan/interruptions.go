@@ -13,7 +13,7 @@ import (
 // any other service. A command that takes the member down counts as a restart of its unit.
 func IsEtcdUnit(v view.View, on On) bool {
 	s, ok := on.Act.(host.Systemctl)
-	isNamed := ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(view.UnitName(v, on.Host), ".service")
+	isNamed := ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.UnitName(on.Host), ".service")
 	return isNamed || TakesDown(on)
 }
 
@@ -61,7 +61,7 @@ func InterruptedAtOnce(v view.View, steps []Step, at int) (hosts []string) {
 func EndsQuorum(steps []Step, v view.View) bool {
 	serves := map[string]bool{} // by the host of each voter
 	for _, m := range v.Voters() {
-		serves[v.HostOf(m)] = view.CountsForQuorum(v, m)
+		serves[v.HostOf(m)] = v.CountsForQuorum(m)
 	}
 	hasQuorumWithout := func(away ...string) bool {
 		left := 0

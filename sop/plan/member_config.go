@@ -49,7 +49,7 @@ func ConfigToInstall(v view.View, a Install) config.Member {
 
 // ConfigWithSettings is a host's configuration with some settings, and without initial-cluster.
 func ConfigWithSettings(v view.View, a Install, values settings.Values) config.Member {
-	l, spec := view.LayoutOn(v, a.Host), v.Spec(a.Host)
+	l, spec := v.LayoutOn(a.Host), v.Spec(a.Host)
 	values = maps.Clone(values)
 	take := func(key string) string {
 		defer delete(values, key)
@@ -74,7 +74,7 @@ func ConfigWithSettings(v view.View, a Install, values settings.Values) config.M
 		m.PeerTLS.CertFile, m.PeerTLS.KeyFile = l.Cert, l.Key
 	}
 	// etcd wants addresses here, and names only in what it advertises.
-	if listen := view.HostOrZero(v, a.Host).Listen; view.IsHostName(view.HostOfURL(m.PeerURL)) && (m.ListenPeer == nil || m.ListenClient == nil) {
+	if listen := v.HostOrZero(a.Host).Listen; view.IsHostName(view.HostOfURL(m.PeerURL)) && (m.ListenPeer == nil || m.ListenClient == nil) {
 		m.ListenPeer, m.ListenClient = view.ListenURLs(m.PeerURL, listen), view.ListenURLs(m.ClientURL, listen, "127.0.0.1")
 	}
 	m.ClientURL = cmp.Or(take("advertise-client-urls"), m.ClientURL)
@@ -139,15 +139,15 @@ func quotaOrDefault(n int64) int64 {
 // separatePairSettings returns the settings for a host's separate pairs: those that etcdrill
 // issues, and those in model that the host has already. Another member's key is never copied.
 func separatePairSettings(v view.View, h string, model map[string]string) map[string]string {
-	values, sums := map[string]string{}, view.HostOrZero(v, h).Facts.Sums
+	values, sums := map[string]string{}, v.HostOrZero(h).Facts.Sums
 	for _, role := range view.SeparateRoles {
 		cert, key := role.SettingNames()
-		hasPair := sums[model[cert]] != "" && sums[model[key]] != "" && !view.IsUsedByOtherMember(v, h, model[key])
-		if hasPair && model[cert] != view.LayoutOn(v, h).Cert {
+		hasPair := sums[model[cert]] != "" && sums[model[key]] != "" && !v.IsUsedByOtherMember(h, model[key])
+		if hasPair && model[cert] != v.LayoutOn(h).Cert {
 			values[cert], values[key] = model[cert], model[key]
 		}
 	}
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		if cert, key := p.Role.SettingNames(); p.Role != view.ServerRole {
 			values[cert], values[key] = p.Cert, p.Key
 		}

@@ -59,7 +59,7 @@ func extraElectionTimeouts(v view.View) map[uint64]int64 {
 
 // electionTimeoutOn reads a member's configuration or, if that is not possible, the inventory.
 func electionTimeoutOn(v view.View, name string) (milliseconds int64, known bool) {
-	if c, err := view.SettingsOn(v, name); err == nil && len(c.Values) > 0 {
+	if c, err := v.SettingsOn(name); err == nil && len(c.Values) > 0 {
 		return NumericSetting(c.Values, ElectionSetting), true
 	}
 	own := OwnSettings(v, name)
@@ -104,7 +104,7 @@ func settledTime(v view.View, m view.Member) time.Duration {
 // WorkingVoters returns the hosts of the voters that count toward the quorum.
 func WorkingVoters(v view.View, without ...string) (names []string) {
 	for _, m := range v.Voters() {
-		if h := v.HostOf(m); view.CountsForQuorum(v, m) && !slices.Contains(without, h) {
+		if h := v.HostOf(m); v.CountsForQuorum(m) && !slices.Contains(without, h) {
 			names = append(names, h)
 		}
 	}
@@ -114,7 +114,7 @@ func WorkingVoters(v view.View, without ...string) (names []string) {
 // KnownBrokenLinks returns the links that status or the last probe found broken.
 func KnownBrokenLinks(v view.View) []view.PeerLink {
 	if v.Examined || v.Survey == nil {
-		return view.BrokenLinks(v)
+		return v.BrokenLinks()
 	}
 	return v.Survey.BrokenLinks
 }

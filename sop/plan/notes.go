@@ -31,23 +31,23 @@ func OnlyWarning(v view.View, notes ...advice.Note) (p Plan) {
 	return p
 }
 
-// NotesOf returns the notes behind the Warnings of a plan. What a user's procedure has put there is Verbatim.
-func NotesOf(p Plan) []advice.Note { return advice.NotesBehind(p.Warnings, p.notes) }
+// Notes returns the notes behind the Warnings of a plan. What a user's procedure has put there is Verbatim.
+func (p Plan) Notes() []advice.Note { return advice.NotesBehind(p.Warnings, p.notes) }
 
-// FollowUpsOf returns the notes that WarnOfFollowUp has added.
-func FollowUpsOf(p Plan) []advice.Note {
-	return slices.DeleteFunc(NotesOf(p), func(n advice.Note) bool { return n.Kind != advice.FollowUp })
+// FollowUps returns the notes that WarnOfFollowUp has added.
+func (p Plan) FollowUps() []advice.Note {
+	return slices.DeleteFunc(p.Notes(), func(n advice.Note) bool { return n.Kind != advice.FollowUp })
 }
 
 // WarnsOfLoss reports whether a plan says that it gives up the writes that only a host has.
-func WarnsOfLoss(p Plan, host string) bool {
+func (p Plan) WarnsOfLoss(host string) bool {
 	return slices.ContainsFunc(p.notes, func(n advice.Note) bool { return n.Kind == advice.Loss && n.Host == host })
 }
 
 // SummarizeRoutine replaces the routine notes with one line for each summary, if they are about many PostgreSQL
 // clusters. The lines about the healthy clusters would otherwise hide the few that matter.
 func SummarizeRoutine(p Plan) Plan {
-	notes := NotesOf(p)
+	notes := p.Notes()
 	summaries := advice.SummariesOf(notes)
 	if summaries.Clusters() <= view.ManyClusters {
 		return p
@@ -64,4 +64,4 @@ func SummarizeRoutine(p Plan) Plan {
 }
 
 // SummarizedWarnings returns the warnings that SummarizeRoutine has replaced.
-func SummarizedWarnings(p Plan) []string { return advice.NoteStrings(p.summarized) }
+func (p Plan) SummarizedWarnings() []string { return advice.NoteStrings(p.summarized) }

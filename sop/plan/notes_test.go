@@ -26,7 +26,7 @@ func TestWarningsAreFilledFromNotes(t *testing.T) {
 		"etcd on db3 is down; run\n  mage startMember db3",
 	}, pl.Warnings)
 	require.Equal(t, []string{"etcd on db2, db3 is down; run\n  mage startMember db2\n  mage startMember db3"},
-		advice.NoteTexts(plan.FollowUpsOf(pl)))
+		advice.NoteTexts(pl.FollowUps()))
 }
 
 func TestWarningsOfAUsersProcedureArePrintedAsTheyAre(t *testing.T) {
@@ -37,7 +37,7 @@ func TestWarningsOfAUsersProcedureArePrintedAsTheyAre(t *testing.T) {
 	plan.WarnOfFollowUp(&pl, v, advice.NewNote("one that the user removes"))
 	pl.Warnings = []string{"the fan of db1 is loud", "the fan of db2 is loud"}
 	require.Equal(t, "   warning: the fan of db1 is loud\n   warning: the fan of db2 is loud\nnothing to do\n", pl.Text(v))
-	require.Empty(t, plan.FollowUpsOf(pl))
+	require.Empty(t, pl.FollowUps())
 }
 
 func TestCallForAnotherGroupKeepsTheInventory(t *testing.T) {

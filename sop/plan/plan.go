@@ -157,13 +157,13 @@ func AskBefore(p *Plan, changes []string) { p.question = changes }
 func ForbidOutage(p *Plan) { p.keepsQuorum = true }
 
 // ForbidsOutage reports whether ForbidOutage was called.
-func ForbidsOutage(p Plan) bool { return p.keepsQuorum }
+func (p Plan) ForbidsOutage() bool { return p.keepsQuorum }
 
-// QuestionOf returns the changes that AskBefore has set.
-func QuestionOf(p Plan) []string { return p.question }
+// Question returns the changes that AskBefore has set.
+func (p Plan) Question() []string { return p.question }
 
 // PendingSteps returns the steps of a plan whose postcondition does not hold in v.
-func PendingSteps(p Plan, v view.View) []Step {
+func (p Plan) PendingSteps(v view.View) []Step {
 	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
 }
 

@@ -11,7 +11,7 @@ import (
 //
 // The hosts, or the part of its host, are observed at each poll. Costly facts are observed once,
 // before the step begins.
-func Reading(s Step, facts ...fact.Fact) Step {
+func (s Step) Reading(facts ...fact.Fact) Step {
 	s.reads = slices.Concat(s.reads, facts)
 	return s
 }
@@ -28,8 +28,8 @@ func StepReads(s Step) fact.Fact {
 	)
 }
 
-// OtherHostsOf returns the hosts that the condition of a step reads besides its own.
-func OtherHostsOf(s Step) []string { return fact.Scope(StepReads(s)).Also }
+// OtherHosts returns the hosts that the condition of a step reads besides its own.
+func (s Step) OtherHosts() []string { return fact.Scope(StepReads(s)).Also }
 
 // SafeguardsRead returns the facts that some safeguards read: those in the declaration of each name,
 // and those in its exported fields.

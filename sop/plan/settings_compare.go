@@ -52,7 +52,7 @@ func ReadMemberConfigs(v view.View, members []view.Member) (known []MemberConfig
 		if h, ok := v.Host(name); !ok || !h.Reachable() {
 			continue
 		}
-		if c, err := view.SettingsOn(v, name); err != nil {
+		if c, err := v.SettingsOn(name); err != nil {
 			unknown = append(unknown, RefuseUnknownSettings(name, err))
 		} else {
 			known = append(known, MemberConfig{name, c})
@@ -141,8 +141,8 @@ func CommonSettings(v view.View, all []MemberConfig) (settings.Values, []Setting
 func normalizedValue(v view.View, m MemberConfig, name string) string {
 	text := m.Values[name]
 	if name == ClientCASetting || name == PeerCASetting {
-		if f := view.HostOrZero(v, m.Host).Facts.Files[text]; len(f.Content) > 0 && bytes.Equal(f.Content, v.Admin.CACert) {
-			text = view.LayoutOn(v, m.Host).CA
+		if f := v.HostOrZero(m.Host).Facts.Files[text]; len(f.Content) > 0 && bytes.Equal(f.Content, v.Admin.CACert) {
+			text = v.LayoutOn(m.Host).CA
 		}
 		if hasOwnCAPath(v, m.Host) && text == caPathOn(v, m.Host) {
 			return usualCAPath(v)
@@ -194,7 +194,7 @@ func differingFiles(v view.View, members []MemberConfig, common settings.Values)
 		var holders []MemberConfig
 		var versions, labels []string
 		for _, m := range members {
-			c, known := content(view.HostOrZero(v, m.Host))
+			c, known := content(v.HostOrZero(m.Host))
 			if !known {
 				continue
 			}
@@ -207,13 +207,13 @@ func differingFiles(v view.View, members []MemberConfig, common settings.Values)
 			all = append(all, SettingDifference{Key: name, InFile: true, Text: fmt.Sprintf("%s names %s, which has %s", settings.Lookup(name), file, ValuesByHost(holders, labels))})
 		}
 	}
-	for _, f := range SharedSettingFiles(view.LayoutOn(v, view.AnyHost), common) {
+	for _, f := range SharedSettingFiles(v.LayoutOn(view.AnyHost), common) {
 		compare(f.Key, f.Path, func(h view.HostView) (string, bool) { return h.Facts.Sums[f.Path], h.Facts.Sums[f.Path] != "" })
 	}
 	if ca, r := usualCAPath(v), v.Admin.Rotation; common[ClientCASetting] == ca && r.Next == nil && r.Old == nil {
 		compare(ClientCASetting, ca, func(h view.HostView) (string, bool) {
 			held := h.Facts.Files[caPathOn(v, h.Name)].Content
-			return string(bytes.Join(OtherCAs(v, held), nil)), view.TrustsCA(v, held)
+			return string(bytes.Join(OtherCAs(v, held), nil)), v.TrustsCA(held)
 		})
 	}
 	return all
@@ -223,7 +223,7 @@ func withPlaceholders(v view.View, name, text string) string {
 	if text == "" {
 		return ""
 	}
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	if client := view.HostOfURL(v.ClientURL(name)); !view.IsHostName(client) && client != view.HostOfURL(v.PeerURL(name)) {
 		text = member.ReplaceWord(text, client, clientAddressPlaceholder)
 	}
@@ -237,7 +237,7 @@ func withPlaceholders(v view.View, name, text string) string {
 func fillPlaceholders(v view.View, name string, k settings.Key, text string) string {
 	address := view.HostOfURL(v.PeerURL(name))
 	if k.Type == settings.URLs && k.Name != "advertise-client-urls" && view.IsHostName(address) { // etcd listens on addresses only
-		address = cmp.Or(view.HostOrZero(v, name).Listen, "0.0.0.0")
+		address = cmp.Or(v.HostOrZero(name).Listen, "0.0.0.0")
 	}
 	inURL := address
 	if strings.Contains(address, ":") {
@@ -248,7 +248,7 @@ func fillPlaceholders(v view.View, name string, k settings.Key, text string) str
 }
 
 func shortHostname(v view.View, name string) string {
-	short, _, _ := strings.Cut(view.HostOrZero(v, name).Facts.System.Hostname, ".")
+	short, _, _ := strings.Cut(v.HostOrZero(name).Facts.System.Hostname, ".")
 	return short
 }
 

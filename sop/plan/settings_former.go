@@ -26,13 +26,13 @@ func FormerMemberConfigs(v view.View) (known []MemberConfig, unknown []error) {
 
 func configsOnHosts(v view.View) (inUse, copies []MemberConfig, unknown []error) {
 	for _, h := range v.Wanted.Hosts {
-		in, hv := view.InstallationOn(v, h.Name), view.HostOrZero(v, h.Name)
+		in, hv := view.InstallationOn(v, h.Name), v.HostOrZero(h.Name)
 		switch {
 		case !hv.Reachable():
 		case in.Problem != nil && hv.Facts.Files[in.Conf].Exists:
 			unknown = append(unknown, RefuseUnknownSettings(h.Name, in.Problem))
-		case !in.Own() && !view.IsRebuilt(v, h.Name):
-		case view.DiscoveryOn(v, h.Name).Origin == member.FromHost:
+		case !in.Own() && !v.IsRebuilt(h.Name):
+		case v.DiscoveryOn(h.Name).Origin == member.FromHost:
 			inUse = append(inUse, configFoundOn(v, h.Name))
 		default:
 			copies = append(copies, configFoundOn(v, h.Name))
@@ -43,7 +43,7 @@ func configsOnHosts(v view.View) (inUse, copies []MemberConfig, unknown []error)
 
 // configFoundOn returns the configuration of a host's former member, with the present addresses and CA file.
 func configFoundOn(v view.View, name string) MemberConfig {
-	found, l := view.DiscoveryOn(v, name), view.LayoutOn(v, name)
+	found, l := v.DiscoveryOn(name), v.LayoutOn(name)
 	values := WithOverrides(found.Values, view.RenumberedSettings(v, name, found.Values))
 	for _, key := range []string{ClientCASetting, PeerCASetting} {
 		if values[key] != "" && values[key] == found.CA {
@@ -135,7 +135,7 @@ func fitToSchemes(v view.View, name string, former, values settings.Values) {
 func withPortsInUse(v view.View, members []MemberConfig) []MemberConfig {
 	all := slices.Clone(members)
 	for i, m := range all {
-		record, values := view.RolloutOn(v, m.Host), maps.Clone(m.Values)
+		record, values := v.RolloutOn(m.Host), maps.Clone(m.Values)
 		for key, ports := range map[string][]int{"listen-client-urls": record.ClientPorts, "listen-peer-urls": record.PeerPorts} {
 			var lists []string
 			for _, other := range members {

@@ -46,7 +46,7 @@ func presentAndNewHosts(v view.View) []inventory.Host {
 
 // variablesOf returns the variables of a host. One without an entry has those on which all members agree.
 func variablesOf(v view.View, name string) map[string]any {
-	if _, isListed := v.Wanted.Host(name); isListed || view.IsSubject(v, name) {
+	if _, isListed := v.Wanted.Host(name); isListed || v.IsSubject(name) {
 		return v.Spec(name).Vars
 	}
 	shared := map[string]any{ExtraConfigVariable: v.Wanted.ExtraConfig}
@@ -172,7 +172,7 @@ func DefaultSettings(v view.View, name string) settings.Values {
 	for _, s := range inventoryVariables(v) {
 		values[s.key] = strconv.FormatInt(s.ofGroup, 10)
 	}
-	if l := view.LayoutOn(v, name); l.TLS {
+	if l := v.LayoutOn(name); l.TLS {
 		values[ClientCASetting], values[PeerCASetting] = l.CA, l.CA
 	}
 	wanted, _ := WantedSettings(v, name) // inventory-settings reports the error

@@ -72,7 +72,7 @@ func CarrySettings(v view.View, name string, members []MemberConfig) CarriedSett
 
 	for key, advertised := range map[string]string{"listen-peer-urls": v.PeerURL(name), "listen-client-urls": v.ClientURL(name)} {
 		if view.IsHostName(view.HostOfURL(advertised)) {
-			advertised = strings.Join(view.ListenURLs(advertised, view.HostOrZero(v, name).Listen), "")
+			advertised = strings.Join(view.ListenURLs(advertised, v.HostOrZero(name).Listen), "")
 		}
 		if ForeignAddress(v, name, own[key]) == "" && listensOn(own[key], advertised) {
 			c.Values[key] = withoutDuplicates(own[key])

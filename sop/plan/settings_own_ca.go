@@ -13,17 +13,17 @@ import (
 // hasOwnCAPath reports whether a host is meant to have the CA elsewhere than the others.
 func hasOwnCAPath(v view.View, name string) bool {
 	own := v.Spec(name).CAFile
-	return view.IsSharedHost(v, name) || (own != "" && own != v.Wanted.CAFile)
+	return v.IsSharedHost(name) || (own != "" && own != v.Wanted.CAFile)
 }
 
 func usualCAPath(v view.View) string {
 	var paths []string
 	for _, h := range v.Wanted.Hosts {
 		if !hasOwnCAPath(v, h.Name) {
-			paths = append(paths, view.LayoutOn(v, h.Name).CA)
+			paths = append(paths, v.LayoutOn(h.Name).CA)
 		}
 	}
-	if usual := view.LayoutOn(v, view.AnyHost).CA; len(paths) == 0 || slices.Contains(paths, usual) {
+	if usual := v.LayoutOn(view.AnyHost).CA; len(paths) == 0 || slices.Contains(paths, usual) {
 		return usual
 	}
 	return paths[0]
@@ -32,7 +32,7 @@ func usualCAPath(v view.View) string {
 // caPathOn returns where a host has the file that the others have at the usual path.
 func caPathOn(v view.View, name string) string {
 	if hasOwnCAPath(v, name) {
-		return view.LayoutOn(v, name).CA
+		return v.LayoutOn(name).CA
 	}
 	return usualCAPath(v)
 }

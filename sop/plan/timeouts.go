@@ -105,7 +105,7 @@ func EtcdUptime(v view.View, name string) (time.Duration, bool) {
 	if !ok || !h.Reachable() {
 		return 0, false
 	}
-	u := h.Facts.Units[view.UnitName(v, name)]
+	u := h.Facts.Units[v.UnitName(name)]
 	if u.Since.IsZero() || u.PID == 0 {
 		return 0, false
 	}

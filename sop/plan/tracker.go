@@ -25,13 +25,13 @@ type Tracker struct {
 }
 
 // Tracked returns a step with a Tracker.
-func Tracked(s Step, t Tracker) Step {
+func (s Step) Tracked(t Tracker) Step {
 	s.tracker = t
 	return s
 }
 
-// TrackerOf returns the Tracker of a step. It is zero for a step without one.
-func TrackerOf(s Step) Tracker { return s.tracker }
+// Tracker returns the Tracker of a step. It is zero for a step without one.
+func (s Step) Tracker() Tracker { return s.tracker }
 
 // Call is a step of a runbook that its Go code carries out. The step has the safeguards.
 type Call struct {

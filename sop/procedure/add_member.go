@@ -104,7 +104,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 // hasRunningVoter reports whether the member on a host has finished joining.
 func hasRunningVoter(v view.View, h string) bool {
 	m, listed := v.At(h)
-	return listed && !view.IsJoining(m)
+	return listed && !m.IsJoining()
 }
 
 // safeguards returns the safeguards that must hold before the first change.
@@ -127,8 +127,8 @@ func (p AddMember) safeguards(v view.View, endpoints step.EndpointUpdate) []plan
 func hostsToSkip(v view.View) (names []string) {
 	clusters := map[string]bool{}
 	for _, pg := range v.Wanted.Postgres {
-		h := view.HostOrZero(v, pg.Host)
-		if !h.Reachable() && !view.RefusesAccess(h) && v.Wanted.IsClient(pg.Host) && !plan.IsMemberHost(v, pg.Host) {
+		h := v.HostOrZero(pg.Host)
+		if !h.Reachable() && !h.RefusesAccess() && v.Wanted.IsClient(pg.Host) && !plan.IsMemberHost(v, pg.Host) {
 			names = append(names, pg.Host)
 			clusters[pg.Cluster] = true
 		}

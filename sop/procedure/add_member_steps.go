@@ -86,7 +86,7 @@ func joinConf(v view.View, h string) plan.Install {
 		Host:  h,
 		File:  view.Conf,
 		State: config.StateExisting,
-		At:    view.CustomPath(v, h, view.Conf),
+		At:    v.CustomPath(h, view.Conf),
 	}
 }
 
@@ -98,7 +98,7 @@ func writeJoinConf(v view.View, h string, joined plan.Condition) plan.Step {
 func writeConf(v view.View, h string, write plan.Act, written plan.Condition) plan.Step {
 	return plan.Step{
 		ID:    plan.StepWriteConfig,
-		Title: "write " + view.ConfName(v, h),
+		Title: "write " + v.ConfName(h),
 		Host:  h,
 		Act:   write,
 		Until: written,
@@ -106,14 +106,14 @@ func writeConf(v view.View, h string, write plan.Act, written plan.Condition) pl
 }
 
 func makeJoinDropInDir(v view.View, h string, joined plan.Condition) plan.Step {
-	dir := config.OwnedFile{Path: view.LayoutOn(v, h).JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}
+	dir := config.OwnedFile{Path: v.LayoutOn(h).JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}
 	makeDir := host.MakeDir{Path: dir.Path, Owner: dir.Owner, Group: dir.Group, Mode: dir.Mode}
 	return step.OnHost(plan.StepMakeDropInDir, "create the join drop-in's directory", h,
 		makeDir, plan.AnyOf(joined, guard.DirExists(h, dir)))
 }
 
 func writeJoinDropIn(v view.View, h string, joined plan.Condition) plan.Step {
-	dropIn := plan.Install{Host: h, File: view.JoinDropIn, At: view.CustomPath(v, h, view.JoinDropIn)}
+	dropIn := plan.Install{Host: h, File: view.JoinDropIn, At: v.CustomPath(h, view.JoinDropIn)}
 	return plan.Step{
 		ID:    plan.StepWriteDropIn,
 		Title: "write the join drop-in (no start timeout)",
@@ -142,7 +142,7 @@ func waitUntilLearnerServes(v view.View, h string) []plan.Step {
 // cluster produces no such entry, so the step sets Nudge.
 func waitForCopy(v view.View, h string, id plan.StepID, title string, until plan.Condition) plan.Step {
 	_, copyTime := guard.EstimateCopy(v)
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:       id,
 		Title:    title,
 		Host:     h,
@@ -151,11 +151,11 @@ func waitForCopy(v view.View, h string, id plan.StepID, title string, until plan
 		Longer:   copyTime * transferTimeFactor,
 		Etcd:     true,
 		Nudge:    true,
-	}, fact.Only(unitAndSnapshotFiles(v, h)))
+	}.Reading(fact.Only(unitAndSnapshotFiles(v, h)))
 }
 
 func restartStuckLearner(v view.View, h string) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:       plan.StepRestartLearner,
 		Title:    "restart the learner if it is stuck",
 		Host:     h,
@@ -163,7 +163,7 @@ func restartStuckLearner(v view.View, h string) plan.Step {
 		Until:    guard.LearnerNotStuck(h),
 		Patience: plan.Starting,
 		Etcd:     true,
-	}, fact.Only(unitAndSnapshotFiles(v, h)))
+	}.Reading(fact.Only(unitAndSnapshotFiles(v, h)))
 }
 
 func unitAndSnapshotFiles(v view.View, h string) *view.Glimpse {
@@ -176,14 +176,14 @@ func promoteWhenInSync(v view.View, h string) []plan.Step {
 }
 
 func waitUntilInSync(h string) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:       plan.StepWaitCaughtUp,
 		Title:    "wait until the learner is in sync",
 		Host:     h,
 		Until:    guard.LearnerCaughtUp(h),
 		Patience: plan.CatchUp,
 		Etcd:     true,
-	}, fact.OnlyUnit)
+	}.Reading(fact.OnlyUnit)
 }
 
 func promote(h string) plan.Step {
@@ -207,7 +207,7 @@ func promote(h string) plan.Step {
 // removeJoinDropIn returns the steps that remove the join drop-in, which is needed only while the member
 // joins.
 func removeJoinDropIn(v view.View, h string) []plan.Step {
-	path := view.LayoutOn(v, h).JoinDropInPath()
+	path := v.LayoutOn(h).JoinDropInPath()
 	reload := step.DaemonReload(h)
 	reload.Until = plan.All(guard.FileGone(h, path), reload.Until)
 	return step.Batched(step.RemoveFile(plan.StepRemoveDropIn, h, path, "remove the join drop-in"), reload)

@@ -51,7 +51,7 @@ const MaxQuotaShare = 0.9
 // CheckQuotaRoom returns an error for the first database that is too close to its quota. Any such
 // database would raise the alarm again.
 func CheckQuotaRoom(v view.View) error {
-	for _, m := range view.MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		l := v.LookOf(m.ID)
 		if !l.Answers() {
 			continue // another safeguard reports this

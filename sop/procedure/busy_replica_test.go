@@ -13,7 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestACopyHoldsUpNoRepair(t *testing.T) {
@@ -64,7 +63,7 @@ func TestTheLastLinesNameAPatroniThatHasExited(t *testing.T) {
 		result := s.Must(startAll)
 		require.NotContains(s.T, postgresNotes(result), "has exited", "it was only stopped")
 
-		view.HostOrZero(result.View, s.replica().Name).Facts.Units[config.PatroniUnit] = host.Unit{Active: "failed"}
+		result.View.HostOrZero(s.replica().Name).Facts.Units[config.PatroniUnit] = host.Unit{Active: "failed"}
 		notes := postgresNotes(result)
 		require.Regexp(s.T, "Patroni has exited, and stays down, for .* on "+s.replica().Name, notes)
 	})

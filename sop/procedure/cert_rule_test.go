@@ -43,7 +43,7 @@ func (p writeFiles) Plan(v view.View) (plan.Plan, error) {
 	var steps []plan.Step
 	for _, w := range p.files {
 		w.Owner, w.Group, w.Mode = "etcd", "etcd", 0o644
-		sum := func(v view.View) string { return view.HostOrZero(v, p.host).Facts.Sums[w.Path] }
+		sum := func(v view.View) string { return v.HostOrZero(p.host).Facts.Sums[w.Path] }
 		before := sum(v)
 		isWritten := func(v view.View) error {
 			if sum(v) != before {

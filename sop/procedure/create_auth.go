@@ -18,7 +18,7 @@ func (p CreateCluster) inheritsAuth(v view.View, rebuild bool) bool {
 	if p.NoAuth {
 		return false
 	}
-	if on, known := view.AuthEnabled(v); known && rebuild && !health.CreateUnfinished(v) {
+	if on, known := v.AuthEnabled(); known && rebuild && !health.CreateUnfinished(v) {
 		return on
 	}
 	if v.Admin.RecordedLostAuth != nil {
@@ -75,10 +75,10 @@ func (p CreateCluster) authSafeguards(v view.View, rebuild bool) []plan.Safeguar
 		return l.Dependents != nil &&
 			l.Dependents.Keys > 0
 	})
-	if seed := view.LastSeed(v.Admin); seed != nil && view.ExpectedClusterID(v, seed.Token) == v.ClusterID() {
+	if seed := v.Admin.LastSeed; seed != nil && view.ExpectedClusterID(v, seed.Token) == v.ClusterID() {
 		inUse = false // those are Patroni's keys, and it is paused until it has its user
 	}
-	if on, _ := view.AuthEnabled(v); inUse && !on && !rebuild {
+	if on, _ := v.AuthEnabled(); inUse && !on && !rebuild {
 		needs = append(needs, clientsHaveCredentials(), clientsLoadedCredentials())
 	}
 	return needs
@@ -99,7 +99,7 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []advice.Note {
 		default:
 			warnings = append(warnings, advice.NoteOn(c.Host, "%s on %s logs in as %s, "+
 				"and is locked out until that user is created%s", c.Path, c.Host, c.User,
-				view.OnPigstySite(v, " (with Pigsty: ./pgsql.yml -t pg_etcd)")))
+				v.OnPigstySite(" (with Pigsty: ./pgsql.yml -t pg_etcd)")))
 		}
 	}
 	return warnings
@@ -111,7 +111,7 @@ func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []advice.No
 	lost := v.Admin.RecordedLostAuth
 	if rebuild {
 		lost = cmp.Or(step.AuthToBeLost(v), lost)
-	} else if on, _ := view.AuthEnabled(v); on {
+	} else if on, _ := v.AuthEnabled(); on {
 		return nil
 	}
 	why := step.WhyAuthIsExpected(v, lost)

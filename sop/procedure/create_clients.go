@@ -83,7 +83,7 @@ type admission struct {
 }
 
 func admissionOn(v view.View, name string, values settings.Values) admission {
-	return admission{values, view.HostOrZero(v, name).Facts.Files[values[plan.ClientCASetting]].Content}
+	return admission{values, v.HostOrZero(name).Facts.Files[values[plan.ClientCASetting]].Content}
 }
 
 // whyRejected returns "" if nothing is known to keep a client out.
@@ -110,7 +110,7 @@ func (a admission) whyRejected(c knownClient) string {
 
 // whyLoginFails returns "" if a client can log in to the new cluster, or needs no login.
 func whyLoginFails(v view.View, c knownClient, getsUsers bool) string {
-	for _, login := range plan.ClientLoginsOn(v, view.HostOrZero(v, c.host)) {
+	for _, login := range plan.ClientLoginsOn(v, v.HostOrZero(c.host)) {
 		switch {
 		case login.Path != c.Path, plan.CheckLoginReadable(v, login) != nil:
 		case mayLogInAsRoot(v, login), getsUsers && hasOwnUser(login):

@@ -156,7 +156,7 @@ func (p CreateCluster) remainingWork(v view.View) (work createWork, token string
 	case health.CreateUnfinished(v):
 		return buildCluster, earlierToken
 	case p.isComplete(v):
-		if on, _ := view.AuthEnabled(v); p.Auth && !on {
+		if on, _ := v.AuthEnabled(); p.Auth && !on {
 			return onlyAuth, p.Token
 		}
 		return onlyPostgres, p.Token

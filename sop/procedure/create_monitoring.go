@@ -17,7 +17,7 @@ func monitoringTargetSteps(v view.View) []plan.Step {
 	var steps []plan.Step
 	for _, name := range plan.InfraHosts(v) {
 		for _, dir := range v.Wanted.TargetDirs {
-			d := view.HostOrZero(v, name).Facts.Dirs[dir]
+			d := v.HostOrZero(name).Facts.Dirs[dir]
 			if !d.Exists {
 				continue
 			}

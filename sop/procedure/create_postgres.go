@@ -19,7 +19,7 @@ import (
 func emptyData(v view.View, token string) memberData {
 	created, _ := config.TokenTime(token)
 	d := memberData{record: view.Restoring{Token: token, Stamp: plan.Stamp(created), SHA256: "empty"}}
-	if view.SeedOf(v, token) == nil && len(recovery.Scopes(v, view.Saved{})) == 0 {
+	if v.SeedOf(token) == nil && len(recovery.Scopes(v, view.Saved{})) == 0 {
 		return d
 	}
 	return d.withSeed(v, recovery.HasLogins(v))
@@ -90,7 +90,7 @@ func hasOwnUser(c plan.ClientCredentials) bool {
 
 // mayLogInAsRoot reports whether a client has root's password, or a file that could not be read.
 func mayLogInAsRoot(v view.View, c plan.ClientCredentials) bool {
-	return view.CheckReadableOn(v, c.Host, c.Path) != nil || c.User == view.RootName && c.Password == view.RootPassword(v)
+	return view.CheckReadableOn(v, c.Host, c.Path) != nil || c.User == view.RootName && c.Password == v.RootPassword()
 }
 
 // clientUsers returns the users that Patroni and vip-manager log in as, except root.

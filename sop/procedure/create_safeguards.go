@@ -49,7 +49,7 @@ func founderSafeguards(v view.View, token string, rebuild bool) (needs []plan.Sa
 		for _, d := range view.DataDirs(h) {
 			needs = append(needs, guard.DirBelongsToEtcd(h.Name, d))
 		}
-		if rebuild || len(view.WALHead(view.HostOrZero(v, h.Name).Facts, h)) == 0 {
+		if rebuild || len(view.WALHead(v.HostOrZero(h.Name).Facts, h)) == 0 {
 			needs = append(needs, roomForWAL(h.Name))
 		}
 	}
@@ -107,16 +107,16 @@ func NotMovedAway(resumed bool) plan.Safeguard {
 
 func wasTornDown(v view.View, resumed bool) bool {
 	return !health.AnyMemberHasJoined(v) && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
-		facts := view.HostOrZero(v, h.Name).Facts
-		isMasked := facts.Units[view.UnitName(v, h.Name)].Load == "masked"
-		hasOwnUnit := facts.Files[view.LayoutOn(v, h.Name).UnitPath()].Exists && !isMasked
+		facts := v.HostOrZero(h.Name).Facts
+		isMasked := facts.Units[v.UnitName(h.Name)].Load == "masked"
+		hasOwnUnit := facts.Files[v.LayoutOn(h.Name).UnitPath()].Exists && !isMasked
 		return len(facts.Dirs[h.DataDir].Aside) > 0 && (hasOwnUnit || resumed)
 	})
 }
 
 func wasConfigured(v view.View) bool {
 	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
-		files, conf := view.HostOrZero(v, h.Name).Facts.Files, view.LayoutOn(v, h.Name).Conf
+		files, conf := v.HostOrZero(h.Name).Facts.Files, v.LayoutOn(h.Name).Conf
 		return files[conf].Exists || files[config.KeptPath(conf)].Exists
 	})
 }
@@ -134,7 +134,7 @@ func roomForWAL(name string) plan.Safeguard {
 // inventoryWarnings returns the inventory's warnings, which affect a new cluster. An existing
 // cluster keeps running as it is, and status reports the warnings for it.
 func inventoryWarnings(v view.View) (all []advice.Note) {
-	for _, f := range view.InventoryWarnings(v) {
+	for _, f := range v.InventoryWarnings() {
 		if f.Level == inventory.Warning {
 			all = append(all, advice.Notef("%s:%d: %s (%s)", f.File, f.Line, f.Text, f.Fix))
 		}
@@ -146,7 +146,7 @@ func inventoryWarnings(v view.View) (all []advice.Note) {
 // it.
 func caExpiryWarnings(v view.View) []advice.Note {
 	ends := pki.NotAfter(v.Admin.Signer)
-	if v.Admin.Signer == nil || !view.LayoutOn(v, view.AnyHost).TLS || ends.Sub(v.Taken) >= guard.MinCertValidity {
+	if v.Admin.Signer == nil || !v.LayoutOn(view.AnyHost).TLS || ends.Sub(v.Taken) >= guard.MinCertValidity {
 		return nil
 	}
 	expires := advice.Notef("the CA expires at %s, and the new certificates expire with it", ends.Format(time.RFC3339))
@@ -160,7 +160,7 @@ func caForCreate() plan.Safeguard {
 		Name: safeguard.CA,
 		Show: show.Shell("ls -l %s/ca", show.PKIDir()),
 		Holds: func(v view.View) error {
-			if !view.LayoutOn(v, view.AnyHost).TLS {
+			if !v.LayoutOn(view.AnyHost).TLS {
 				return nil
 			}
 			if v.Admin.CAProblem != "" {
@@ -201,7 +201,7 @@ func caForCreate() plan.Safeguard {
 // installs its CA on all hosts, with or without etcd, and Patroni uses it to connect to etcd.
 func noCAOn(v view.View, name string) error {
 	hv, _ := v.Host(name)
-	for _, path := range []string{view.LayoutOn(v, name).CA, config.InfraCAPath} {
+	for _, path := range []string{v.LayoutOn(name).CA, config.InfraCAPath} {
 		if err := view.CheckReadableOn(v, name, path); err != nil {
 			return err
 		}
@@ -223,7 +223,7 @@ func noCAOn(v view.View, name string) error {
 // portsFree requires that no process other than the host's own etcd listens on etcd's ports.
 func portsFree(name string) plan.Safeguard {
 	return plan.Check(safeguard.PortsFree, guard.OnHost(name, func(v view.View, facts host.Facts) error {
-		if facts.Units[view.UnitName(v, name)].Runs() {
+		if facts.Units[v.UnitName(name)].Runs() {
 			return nil
 		}
 		spec := v.Spec(name)
@@ -232,7 +232,7 @@ func portsFree(name string) plan.Safeguard {
 				return plan.RefusalSpec{
 					Host: name,
 					Found: fmt.Sprintf("port %d is in use by %s (address already in use), "+
-						"and %s is not running", port, by, view.UnitName(v, name)),
+						"and %s is not running", port, by, v.UnitName(name)),
 					Needed: "free client and peer ports",
 					Hint:   advice.Say("stop the process that listens on the port"),
 				}.Build()

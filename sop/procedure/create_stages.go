@@ -102,7 +102,7 @@ func startFounders(v view.View, data memberData, id uint64, formed plan.Conditio
 
 func waitForMember(h string, formed plan.Condition) plan.Step {
 	s := step.WaitUntilAnswers(h, plan.AnyOf(formed, guard.MemberComesUp(h)))
-	return plan.Reading(s, fact.OnlyUnit)
+	return s.Reading(fact.OnlyUnit)
 }
 
 func updateFounderFiles(v view.View, data memberData, formed plan.Condition) plan.Stage {

@@ -37,20 +37,20 @@ func disableUnusedCluster(v view.View, h string) plan.Step {
 
 // mustVacate reports whether an unused default cluster is in the way, and nothing else is in the data directory.
 func mustVacate(v view.View, h string) bool {
-	facts, dir := view.HostOrZero(v, h).Facts, v.Spec(h).DataDir
-	unit := facts.Units[view.UnitName(v, h)]
+	facts, dir := v.HostOrZero(h).Facts, v.Spec(h).DataDir
+	unit := facts.Units[v.UnitName(h)]
 	isBlank := len(guard.DirEntries(facts.Dirs[dir])) == 0
 	startsAtBoot := unit.Enabled == "enabled" && !hasMember(v, h)
 	hasTheUnit := unit.Runs() || startsAtBoot
-	isElsewhere := view.HasUnusedCluster(v, h) && isBlank
+	isElsewhere := v.HasUnusedCluster(h) && isBlank
 	runsElsewhere := isElsewhere && hasTheUnit
 	return runsElsewhere || view.HoldsOnlyUnusedCluster(v, h, dir)
 }
 
 // defaultClusterStamp names the data that is set aside after the time of its creation, so that each plan has the same name.
 func defaultClusterStamp(v view.View, h string) string {
-	c, _ := view.DefaultClusterOn(v, h)
-	return plan.Stamp(view.HostOrZero(v, h).Facts.Dirs[c.Dir].Modified)
+	c, _ := v.DefaultClusterOn(h)
+	return plan.Stamp(v.HostOrZero(h).Facts.Dirs[c.Dir].Modified)
 }
 
 // blankOrVacated is guard.HostIsBlank before the steps of vacateHost.

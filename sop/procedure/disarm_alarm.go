@@ -43,7 +43,7 @@ func (p DisarmAlarm) Plan(v view.View) (plan.Plan, error) {
 
 // disarmStep returns the step that disarms one alarm.
 func disarmStep(v view.View, a view.Alarm) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:    plan.StepDisarmAlarm,
 		Title: "disarm " + a.Kind,
 		Host:  HostOfID(v, a.Member),
@@ -57,7 +57,7 @@ func disarmStep(v view.View, a view.Alarm) plan.Step {
 		Until:    isDisarmed(a),
 		Patience: plan.Electing,
 		Etcd:     true,
-	}, fact.Hashes)
+	}.Reading(fact.Hashes)
 }
 
 func isDisarmed(a view.Alarm) plan.Condition {

@@ -44,8 +44,8 @@ func assertShownWithoutRoot(g *fake.Rig, p plan.Procedure) {
 		require.ErrorIs(g.T, err, plan.ErrRefused)
 		return
 	}
-	shown := plan.PendingSteps(without, seen)
-	for _, s := range plan.PendingSteps(withRoot, v) {
+	shown := without.PendingSteps(seen)
+	for _, s := range withRoot.PendingSteps(v) {
 		isSame := func(o plan.Step) bool {
 			standsForIt := o.IsPlaceholder && slices.Contains(wholeStages[o.ID], s.ID)
 			return (o.ID == s.ID || standsForIt) && (o.Host == s.Host || s.Host == "")

@@ -85,7 +85,7 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		needs = append(needs, patronictlLogsIn(), unknownClientsLogIn())
 	}
 	needs = append(needs, step.EtcdctlLogsIn(loginHosts...))
-	if isFromInventory := view.RootPassword(v) == v.Wanted.RootPassword; isFromInventory {
+	if isFromInventory := v.RootPassword() == v.Wanted.RootPassword; isFromInventory {
 		needs = append(needs, step.VariablesEqual(varname.RootPassword))
 	}
 	for _, pg := range postgres {
@@ -135,14 +135,14 @@ func waitForLogins(title string, accepted plan.Condition) plan.Step {
 }
 
 func watchPostgres(pg health.PostgresView) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "check that " + pg.Name + " keeps running",
 		Host:     pg.Hosts[len(pg.Hosts)-1],
 		Until:    postgresKeepsRunning(pg),
 		Patience: plan.Settling,
 		Longer:   step.MaxPatroniSilence,
-	}, fact.OtherHosts(pg.Hosts...))
+	}.Reading(fact.OtherHosts(pg.Hosts...))
 }
 
 // postgresToWatch returns the dependent PostgreSQL clusters, unless authentication was enabled long ago.

@@ -20,7 +20,7 @@ const patronictlLogin = "etcd3.username and etcd3.password; Pigsty 4 gives it ro
 func patronictlWithoutLogin(v view.View) (files []plan.Refresh) {
 	for _, name := range plan.InfraHosts(v) {
 		for _, a := range plan.PatronictlFiles(name) {
-			p, err := config.ParsePatroni(view.HostOrZero(v, name).Facts.Files[a.At].Content)
+			p, err := config.ParsePatroni(v.HostOrZero(name).Facts.Files[a.At].Content)
 			if err == nil && p.User == "" && plan.UsesCluster(v, a) {
 				files = append(files, a)
 			}
@@ -70,5 +70,5 @@ func hasKnownLogin(v view.View, address string) bool {
 	for _, c := range plan.ClientLogins(v) {
 		hosts = append(hosts, c.Host)
 	}
-	return slices.ContainsFunc(hosts, func(name string) bool { return name == address || view.HasAddress(v, name, address) })
+	return slices.ContainsFunc(hosts, func(name string) bool { return name == address || v.HasAddress(name, address) })
 }

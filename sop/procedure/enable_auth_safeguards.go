@@ -70,9 +70,9 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 		Needed: "a client that logs in",
 		Hint:   advice.Say(addLoginByHand),
 	}
-	h := view.HostOrZero(v, c.Host)
+	h := v.HostOrZero(c.Host)
 	_, unwritable := plan.WriteClientLogin{Host: c.Host, Path: c.Path}.Write(v)
-	runs := view.RunsClient(h, c.Client) || c.Client.MainPID(h.Facts) != 0 // a process may outlive its unit
+	runs := h.RunsClient(c.Client) || c.Client.MainPID(h.Facts) != 0 // a process may outlive its unit
 	switch {
 	case runs && !step.CanLoadLogin(v, c):
 		refusal.Found += ", and etcdrill cannot make this client load them: it reloads or restarts only one " +
@@ -146,7 +146,7 @@ func clientCredentials(checkIn func(view.View) loginCheck) plan.Safeguard {
 			check := checkIn(v)
 			var hidden error
 			for _, c := range plan.ClientLogins(v) {
-				h := view.HostOrZero(v, c.Host)
+				h := v.HostOrZero(c.Host)
 				if why := plan.CheckLoginReadable(v, c); why != nil {
 					hidden = why
 				} else if c.User == "" && c.Client.Patroni(h.Facts).IgnoresLoginVariables(h.Facts) {
@@ -343,7 +343,7 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 	}
 	var all []plan.Safeguard
 	for _, c := range logins {
-		isPatroni := c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path
+		isPatroni := c.Path == v.HostOrZero(c.Host).PatroniClient().Path
 		mayHaveUser := c.User != "" || view.CheckReadableOn(v, c.Host, c.Path) != nil
 		if !isPatroni || !mayHaveUser {
 			continue
@@ -352,7 +352,7 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 			Name: safeguard.PatroniVersion,
 			Show: show.OnHost("patroni --version"),
 			Holds: func(v view.View) error {
-				m, err := view.PatroniStatusOn(v, c.Host)
+				m, err := v.PatroniStatusOn(c.Host)
 				if err == nil && m.LogsIn() {
 					return nil
 				}

@@ -55,7 +55,7 @@ func userServes(user string, logins []plan.ClientCredentials) plan.Condition {
 
 // warnOfLoginUpkeep says what the installer needs in order to keep the logins that come from the inventory.
 func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
-	plan.WarnOfFollowUp(pl, v, advice.NewNote(view.InstallerNeedsWithAuth(v)))
+	plan.WarnOfFollowUp(pl, v, advice.NewNote(v.InstallerNeedsWithAuth()))
 	var users []string
 	for user, logins := range loginsByUser(v) {
 		isFromInventory := func(c plan.ClientCredentials) bool { return c.Password == plan.InventoryPassword(v, c.Host) }
@@ -68,5 +68,5 @@ func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
 	}
 	slices.Sort(users)
 	plan.WarnOfFollowUp(pl, v, advice.Notef("Patroni and vip-manager log in as %s, and are locked out if their files "+
-		"lose that login: %s", strings.Join(users, ", "), view.HowToKeepLogins(v)))
+		"lose that login: %s", strings.Join(users, ", "), v.HowToKeepLogins()))
 }

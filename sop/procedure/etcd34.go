@@ -32,7 +32,7 @@ func canReach(v view.View, to version.Version) bool {
 // checkPathOf34 refuses the changes of version from and to 3.4 that etcd does not support.
 func checkPathOf34(v view.View, to version.Version) error {
 	low := oldestVoter(v)
-	hasAuth, _ := view.AuthEnabled(v)
+	hasAuth, _ := v.AuthEnabled()
 	leavesMinor := to.Line() != low.Line()
 	switch {
 	case !canReach(v, to):
@@ -62,7 +62,7 @@ func isImpossibleDowngrade(v view.View, call advice.Command) bool {
 // checkAuthAllowsUpgrade refuses to enable authentication before the upgrade that it would prevent.
 func checkAuthAllowsUpgrade(v view.View) error {
 	low := oldestVoter(v)
-	isOn, _ := view.AuthEnabled(v)
+	isOn, _ := v.AuthEnabled()
 	if isOn || !low.Lacks(version.CanUpgradeWithAuth) {
 		return nil
 	}

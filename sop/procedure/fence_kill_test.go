@@ -127,7 +127,7 @@ func TestMutantsOfTheFenceLoseRows(t *testing.T) {
 	row("it does not wait for the tag", reloadFails, func(s *plan.Step) {
 		if name := s.Host; s.ID == plan.StepTagPatroni {
 			s.Until = func(v view.View) error {
-				if !view.ManagedPatroni(view.HostOrZero(v, name)).NoFailover {
+				if !v.HostOrZero(name).ManagedPatroni().NoFailover {
 					return fmt.Errorf("the file on %s lacks the tag", name)
 				}
 				return nil

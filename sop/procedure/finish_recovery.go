@@ -31,7 +31,7 @@ func (p finishRecovery) plan(v view.View) plan.Plan {
 		announceChoices(&pl, v, recovery.PausedScopes(v))
 	}
 	addPostgresStage(&pl, v, resume, step.FinishReconnect(v, len(resume) > 0, p.lockedOut...))
-	if len(plan.PendingSteps(pl, v)) == 0 {
+	if len(pl.PendingSteps(v)) == 0 {
 		return plan.Plan{NoCluster: !pl.Empty()}
 	}
 	return pl

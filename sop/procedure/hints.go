@@ -24,7 +24,7 @@ func restartHint(v view.View) advice.Text {
 	for _, h := range guard.ReachableHosts(v) {
 		hv, _ := v.Host(h.Name)
 		conf, err := view.InstallationOn(v, hv.Name).Configured()
-		if err != nil || hv.Facts.Units[view.UnitName(v, h.Name)].Active == "active" {
+		if err != nil || hv.Facts.Units[v.UnitName(h.Name)].Active == "active" {
 			continue // it cannot be started, or may be serving but unreachable from here
 		}
 		if who, err := view.Identify(view.WALHead(hv.Facts, h)); err == nil {
@@ -34,7 +34,7 @@ func restartHint(v view.View) advice.Text {
 	}
 	for _, hosts := range hostsByCluster {
 		if len(hosts) >= view.Quorum(voters) {
-			unit := view.UnitName(v, view.AnyHost)
+			unit := v.UnitName(view.AnyHost)
 			return advice.Say("the members on "+strings.Join(hosts, ", ")+" have their data and form a quorum, ").
 				Add("so starting them brings the cluster back: %s; if one does not start, see: %s",
 					advice.RunOnHost(view.AnyHost, shell.Join("systemctl", "enable", "--now", "--no-block", unit)),

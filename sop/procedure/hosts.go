@@ -37,12 +37,12 @@ func hadMember(v view.View, name string) bool {
 // hasClusterData reports whether a host has data with this cluster's ID, other than a default cluster's. That
 // only selects steps. Whether they may stop the etcd there, or discard that data, is the engine's decision.
 func hasClusterData(v view.View, name string) bool {
-	if _, isDefault := view.DefaultClusterOn(v, name); isDefault {
+	if _, isDefault := v.DefaultClusterOn(name); isDefault {
 		return false
 	}
 	h, _ := v.Host(name)
 	who, err := view.Identify(view.WALHead(h.Facts, v.Spec(name)))
-	return err == nil && who.Cluster == view.OwnClusterID(v)
+	return err == nil && who.Cluster == v.OwnClusterID()
 }
 
 // HostOfID returns the host of the member with an ID, or "" if there is no such member.

@@ -49,7 +49,7 @@ func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 }
 
 func installClientEnv(v view.View, h string) plan.Step {
-	f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
+	f := v.HostOrZero(h).Facts.Files[config.EnvPath]
 	if f.Exists && plan.ListsThisCluster(v, h, view.EnvFile, f.Content) {
 		return updateClientEnv(h)
 	}

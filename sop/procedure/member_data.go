@@ -32,7 +32,7 @@ type memberData struct {
 
 // withSeed decides whether the data gets a seed. hasLogins is set if the old cluster may have issued tokens.
 func (d memberData) withSeed(v view.View, hasLogins bool) memberData {
-	if recorded := view.SeedOf(v, d.record.Token); recorded != nil {
+	if recorded := v.SeedOf(d.record.Token); recorded != nil {
 		d.isSeeded, d.raisesRaftIndex = true, recorded.RaftIndex != 0
 		return d
 	}
@@ -48,13 +48,13 @@ func (d memberData) withSeed(v view.View, hasLogins bool) memberData {
 // lacksSeed reports whether some data was made without the seed that Patroni needs, or with one that
 // this admin host does not have.
 func (d memberData) lacksSeed(v view.View) bool {
-	isRecorded := view.SeedOf(v, d.record.Token) != nil
+	isRecorded := v.SeedOf(d.record.Token) != nil
 	return !isRecorded && d.existsOnSomeHost(v) && len(recovery.Scopes(v, d.snapshot)) > 0
 }
 
 // isYetToBeSeeded reports whether there are database hosts, and nothing has been decided for them.
 func (d memberData) isYetToBeSeeded(v view.View) bool {
-	return len(v.Wanted.Postgres) > 0 && view.SeedOf(v, d.record.Token) == nil && !d.existsOnSomeHost(v)
+	return len(v.Wanted.Postgres) > 0 && v.SeedOf(d.record.Token) == nil && !d.existsOnSomeHost(v)
 }
 
 func (d memberData) existsOnSomeHost(v view.View) bool {
@@ -105,7 +105,7 @@ func (d memberData) stages(v view.View, canPause plan.Safeguard) []plan.Stage {
 }
 
 func (d memberData) recordSeed(v view.View, canPause plan.Safeguard) plan.Step {
-	record := plan.Reading(plan.Step{
+	record := plan.Step{
 		ID:    plan.StepWriteLeaderKeys,
 		Title: "read the present state of Patroni, and pause it in the new data",
 		Needs: []plan.Safeguard{canPause},
@@ -116,12 +116,12 @@ func (d memberData) recordSeed(v view.View, canPause plan.Safeguard) plan.Step {
 			RaisesRaftIndex: d.raisesRaftIndex,
 		},
 		Until: func(v view.View) error {
-			if view.SeedOf(v, d.record.Token) == nil {
+			if v.SeedOf(d.record.Token) == nil {
 				return errors.New("the keys of the new cluster are not recorded yet")
 			}
 			return nil
 		},
-	}, fact.OtherHosts(slices.Concat(plan.PostgresHosts(v), guard.ReachableHostNames(v))...))
+	}.Reading(fact.OtherHosts(slices.Concat(plan.PostgresHosts(v), guard.ReachableHostNames(v))...))
 	if len(recovery.Scopes(v, d.snapshot)) == 0 {
 		record.Title = "choose a raft index that makes the clients log in again"
 	}
@@ -188,7 +188,7 @@ func (d memberData) restoreAction(v view.View, spec inventory.Host) host.Restore
 	}
 	dataDir := step.DataDirectory(v, spec.Name, spec.DataDir)
 	a := host.RestoreData{
-		Program:  view.ToolPath(v, spec.Name, "etcdutl"),
+		Program:  v.ToolPath(spec.Name, "etcdutl"),
 		Snapshot: d.copyPath(spec),
 		Work:     view.RestoreWorkDir(d.record, spec.DataDir),
 		DataDir:  spec.DataDir,

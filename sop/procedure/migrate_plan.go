@@ -214,7 +214,7 @@ func (p *relocationPlanner) handOver(b batch) {
 func (p *relocationPlanner) mustReloadPatroni(b batch) bool {
 	last := p.removedLast()
 	twoOldMembersRun := len(b.Leaving) > 0 && b.Leaving[0] != last
-	if p.reloadedPatroni || !twoOldMembersRun || !view.HostOrZero(p.v, last).Reachable() {
+	if p.reloadedPatroni || !twoOldMembersRun || !p.v.HostOrZero(last).Reachable() {
 		return false
 	}
 	return len(step.PatroniHosts(p.v)) > 0 && p.patroniMayKnowNoTarget()

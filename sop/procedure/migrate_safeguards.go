@@ -92,7 +92,7 @@ func unreachableForPeers(name string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.SilentMembers, func(v view.View) error {
 		m, listed := v.At(name)
 		mayRun := guard.IsReachableFromPeers(v, name)
-		if view.HostOrZero(v, name).Reachable() { // the etcd there may belong to another cluster
+		if v.HostOrZero(name).Reachable() { // the etcd there may belong to another cluster
 			mayRun = slices.Contains(guard.UnresponsiveHosts(v), name) && hasClusterData(v, name)
 		}
 		if !listed || v.Alive(m) || !mayRun {
@@ -155,7 +155,7 @@ func checkClientsListed(v view.View, m view.Member, name string) error {
 			Needed: needed,
 			Hint:   advice.Say("make the host reachable, or accept that its clients may lose access: -waive=stale-clients"),
 		}.Build()
-	case len(view.HostOrZero(v, name).LastQuestion.Callers) == 0:
+	case len(v.HostOrZero(name).LastQuestion.Callers) == 0:
 		return fmt.Errorf("the client connections of %s have not been listed yet", name)
 	}
 	return nil

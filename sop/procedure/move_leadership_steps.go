@@ -32,7 +32,7 @@ func transferLeadership(from string, to []string, moved plan.Condition, needs ..
 func transferIfLeader(h string, done plan.Condition, needs ...plan.Safeguard) plan.Step {
 	s := transferLeadership(h, nil, plan.AnyOf(done, guard.LeaderElsewhere(h)), needs...)
 	s.Host = h
-	return plan.Reading(s, fact.OnlyUnit)
+	return s.Reading(fact.OnlyUnit)
 }
 
 // hasTransferee checks that another voter can become the leader.

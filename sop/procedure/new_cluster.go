@@ -43,7 +43,7 @@ func createCA(v view.View) []plan.Step {
 	}}
 }
 
-func usesTLS(v view.View) bool { return view.LayoutOn(v, view.AnyHost).TLS }
+func usesTLS(v view.View) bool { return v.LayoutOn(view.AnyHost).TLS }
 
 func hasCA(v view.View) error {
 	if v.Admin.CA == "" {
@@ -59,7 +59,7 @@ func writeFounderConf(v view.View, h, token string, formed plan.Condition) plan.
 		File:  view.Conf,
 		State: config.StateNew,
 		Token: token,
-		At:    view.CustomPath(v, h, view.Conf),
+		At:    v.CustomPath(h, view.Conf),
 	}
 	return writeConf(v, h, conf, plan.AnyOf(formed, guard.FileInstalled(conf)))
 }
@@ -84,7 +84,7 @@ func waitForCluster(formed plan.Condition, also ...plan.Condition) plan.Step {
 }
 
 func setStateExisting(v view.View, h string, formed plan.Condition) plan.Step {
-	edit := plan.Refresh{Host: h, File: view.Conf, At: view.CustomPath(v, h, view.Conf)}
+	edit := plan.Refresh{Host: h, File: view.Conf, At: v.CustomPath(h, view.Conf)}
 	return plan.Step{
 		ID:    plan.StepSetStateExisting,
 		Title: "set initial-cluster-state to existing",

@@ -28,14 +28,14 @@ func observedAsAutobase(g *fake.Rig, p plan.Procedure) view.View {
 	require.NoError(g.T, err)
 	v.Wanted.Name = view.AutobaseGroup
 	view.InstallationOn(v, view.AnyHost).Form = config.Env
-	require.True(g.T, view.HasInstaller(v))
+	require.True(g.T, v.HasInstaller())
 	return v
 }
 
 func followUpsOf(g *fake.Rig, p plan.Procedure, v view.View) (plan.Plan, string) {
 	pl, err := engine.InitialPlan(p, v)
 	require.NoError(g.T, err)
-	return pl, strings.Join(advice.NoteStrings(plan.FollowUpsOf(pl)), "\n")
+	return pl, strings.Join(advice.NoteStrings(pl.FollowUps()), "\n")
 }
 
 func undoneTexts(v view.View) (text string) {
@@ -132,9 +132,9 @@ func TestHomeThatTheInstallerCannotChange(t *testing.T) {
 		withWish(t, "", func(g *fake.Rig) {
 			v := observedAsAutobase(g, procedure.AddMember{Host: fake.Hosts[3]})
 			passwd := "etcd2:x:9:9::/other:/bin/sh\netcd:x:8:8::" + home + ":/bin/false\n"
-			view.HostOrZero(v, fake.Hosts[1]).Facts.Files[view.Passwd] = host.File{Exists: true, Content: []byte(passwd)}
+			v.HostOrZero(fake.Hosts[1]).Facts.Files[view.Passwd] = host.File{Exists: true, Content: []byte(passwd)}
 			require.Equal(g.T, isNamed, strings.Contains(undoneTexts(v), "usermod -d /data/etcd etcd"))
-			require.Equal(g.T, config.DefaultDataDir, view.HomeForUser(v, fake.Hosts[3]))
+			require.Equal(g.T, config.DefaultDataDir, v.HomeForUser(fake.Hosts[3]))
 		})
 	}
 }
@@ -151,7 +151,7 @@ func TestBinaryThatAPackageOwns(t *testing.T) {
 
 		g.Ask(strings.ReplaceAll(g.Binary("3.6.16"), "        ", ""))
 		const danger = "belongs to the package etcd-server 1:3.6.5-2"
-		followUps := advice.NoteStrings(plan.FollowUpsOf(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan))
+		followUps := advice.NoteStrings(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan.FollowUps())
 		require.Contains(g.T, strings.Join(followUps, "\n"), danger)
 		require.Contains(g.T, statusMessages(g), danger)
 	})
@@ -164,7 +164,7 @@ func TestPlaybookBeforeTheMove(t *testing.T) {
 		require.Contains(g.T, statusMessages(g), danger)
 		pl := g.Must(fake.RollOut()).Plan
 		require.Contains(g.T, strings.Join(pl.Warnings, "\n"), danger)
-		require.Empty(g.T, advice.NoteStrings(plan.FollowUpsOf(pl)), "the danger ends with the move")
+		require.Empty(g.T, advice.NoteStrings(pl.FollowUps()), "the danger ends with the move")
 		require.NotContains(g.T, statusMessages(g), danger)
 	})
 }

@@ -68,7 +68,7 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Stages = slices.Concat(precautionStage("keep Patroni from promoting a replica", steps), pl.Stages)
 	warnOfUnreadInstances(&pl, v)
-	notes := plan.NotesOf(pl)
+	notes := pl.Notes()
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
 		plan.Warn(&pl, v, notes...)
 	}
@@ -115,7 +115,7 @@ func failForSilentRivals(v view.View, r recovery.Return) []plan.Step {
 }
 
 func waitForPause(v view.View, planned recovery.Scope) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:    plan.StepWaitPatroni,
 		Title: "wait until each Patroni that reaches etcd reports the pause",
 		Until: func(v view.View) error {
@@ -132,7 +132,7 @@ func waitForPause(v view.View, planned recovery.Scope) plan.Step {
 		},
 		Patience: plan.Settling,
 		Longer:   planned.Timing(v).ReturnTime(),
-	}, fact.OtherHosts(planned.Hosts(v)...))
+	}.Reading(fact.OtherHosts(planned.Hosts(v)...))
 }
 
 func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Paused) {

@@ -91,7 +91,7 @@ func (s site) powerCycle(staysOff ...string) {
 
 func (s site) chmodFilesOfPatroni(mode fs.FileMode) {
 	for _, h := range slices.Concat(fake.PgHosts, syncHosts) {
-		s.World.Machines[h].Files[view.PatroniClient(view.HostOrZero(s.Examine(), h)).Path].Mode = mode
+		s.World.Machines[h].Files[s.Examine().HostOrZero(h).PatroniClient().Path].Mode = mode
 	}
 }
 
@@ -518,7 +518,7 @@ func TestRecordOfAnotherClustersStopIsIgnored(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.PutFile(fake.Hosts[0], view.StopRecordPath(g.Look(), fake.Hosts[0]), string(view.StopRecord(1)))
+		g.PutFile(fake.Hosts[0], g.Look().StopRecordPath(fake.Hosts[0]), string(view.StopRecord(1)))
 		require.Empty(g.T, view.HostsWithStopRecord(g.Examine()))
 	})
 }
@@ -610,7 +610,7 @@ func TestRecordOfTheStop(t *testing.T) {
 			}
 		},
 		"is removed by a purge": func(g *fake.Rig) {
-			record := view.StopRecordPath(g.Look(), first)
+			record := g.Look().StopRecordPath(first)
 			require.Contains(g.T, g.World.Machines[first].Files, record)
 			g.Must(procedure.PurgeCluster{})
 			require.NotContains(g.T, g.World.Machines[first].Files, record)

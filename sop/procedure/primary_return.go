@@ -28,7 +28,7 @@ func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	if repair.LetsIn {
 		warnOfUnreadInstances(&pl, v)
 	}
-	if !view.ReadsPostgresData(v) {
+	if !v.ReadsPostgresData {
 		return pl, nil
 	}
 	wasEmpty := pl.Empty()
@@ -56,7 +56,7 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 
 func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 	repair := recovery.Repair{Target: plan.TargetOf(p)}
-	for _, s := range plan.PendingSteps(pl, v) {
+	for _, s := range pl.PendingSteps(v) {
 		t := plan.TraitsOfAction(s.Act)
 		if t.FoundsCluster || (t.AddsMember && len(v.Alarms()) == 0) {
 			return recovery.Repair{Target: repair.Target}
@@ -93,7 +93,7 @@ func waitsForElection(v view.View, s plan.Step) bool {
 }
 
 func grantsAccess(v view.View, s plan.Step) bool {
-	hasAuth, _ := view.AuthEnabled(v)
+	hasAuth, _ := v.AuthEnabled()
 	switch a := s.Act.(type) {
 	case plan.AddClientUser, plan.ReloadForLogin, plan.DisableAuth:
 		return hasAuth
@@ -214,7 +214,7 @@ func warnOfKillMode(pl *plan.Plan, v view.View, r recovery.Return) {
 // warnOfUnreadInstances says what a dry run without root cannot plan.
 func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
 	isHidden := func(name string) bool {
-		patroni := view.ManagedPatroni(view.HostOrZero(v, name))
+		patroni := v.HostOrZero(name).ManagedPatroni()
 		return view.CheckReadableOn(v, name, patroni.Path, path.Join(patroni.DataDir, pgdata.ControlFile)) != nil
 	}
 	for _, p := range step.PatroniClusters(v) {
@@ -235,7 +235,7 @@ func insertAfterRepair(pl *plan.Plan, v view.View, steps []plan.Step) {
 		return changesEtcd || mayLetPatroniIn(v, s)
 	}
 	disarms := func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).Kind == plan.ActDisarmAlarm }
-	if slices.ContainsFunc(plan.PendingSteps(*pl, v), disarms) { // a new member after that need not be waited for
+	if slices.ContainsFunc(pl.PendingSteps(v), disarms) { // a new member after that need not be waited for
 		comesFirst = disarms
 	}
 	at := len(pl.Stages)

@@ -200,7 +200,7 @@ func TestWhichFencesARepairSets(t *testing.T) {
 				}
 			}
 			require.Equal(s.T, want, strings.Join(steps, ", "))
-			require.Empty(s.T, plan.QuestionOf(pl))
+			require.Empty(s.T, pl.Question())
 		})
 	}
 	demoted := func(then func(s site)) func(s site) {
@@ -254,9 +254,9 @@ func TestRunOnHealthyEtcdLeavesSilentPatronisAlone(t *testing.T) {
 				}
 				pl, v, err := s.Operator().Runner.Explain(s.T.Context(), procedure.Restart{Since: time.Now()})
 				require.NoError(s.T, err)
-				require.False(s.T, view.ReadsPostgresData(v))
+				require.False(s.T, v.ReadsPostgresData)
 				require.Empty(s.T, hostsWithStep(pl, plan.StepPausePatroni))
-				require.Empty(s.T, plan.QuestionOf(pl))
+				require.Empty(s.T, pl.Question())
 			})
 		})
 	}

@@ -64,8 +64,8 @@ func maySaveSnapshot() plan.Safeguard {
 // purgeSteps returns the steps that delete etcd's remaining files on one host: data, key, unit and
 // environment.
 func purgeSteps(v view.View, h string) []plan.Step {
-	l := view.LayoutOn(v, h)
-	deletesDir := ownsConfDir(v, h) && !view.IsSharedHost(v, h) && step.ClientUsing(v, h, l.OwnDir()+"/") == ""
+	l := v.LayoutOn(h)
+	deletesDir := ownsConfDir(v, h) && !v.IsSharedHost(h) && step.ClientUsing(v, h, l.OwnDir()+"/") == ""
 	steps := slices.Concat(
 		deleteOldCopies(v, h), // before the record and the configuration, by which they are found
 		deleteData(v, h),
@@ -82,8 +82,8 @@ func purgeSteps(v view.View, h string) []plan.Step {
 	if !plan.LeavesLoginFiles(v, h) {
 		steps = append(steps, step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"))
 	}
-	for _, file := range []string{member.DataDropIn(l.JoinDropInDir()), view.StopRecordPath(v, h)} {
-		if view.HostOrZero(v, h).Facts.Files[file].Exists {
+	for _, file := range []string{member.DataDropIn(l.JoinDropInDir()), v.StopRecordPath(h)} {
+		if v.HostOrZero(h).Facts.Files[file].Exists {
 			steps = append(steps, step.RemoveFile(plan.StepRemoveDropIn, h, file, "remove "+file))
 		}
 	}
@@ -108,7 +108,7 @@ func describeOldCopies(v view.View, hosts ...string) []string {
 	for _, h := range hosts {
 		for _, dir := range oldCopies(v, h) {
 			format := "old copy on %s: %s"
-			if view.RolloutOn(v, h).IsEarlierData(dir) {
+			if v.RolloutOn(h).IsEarlierData(dir) {
 				format = "data set aside on %s: %s; it may be the last copy of an earlier cluster"
 			}
 			notes = append(notes, advice.NoteOn(h, format, h, dir))
@@ -121,7 +121,7 @@ func deleteOldCopies(v view.View, h string) (steps []plan.Step) {
 	for _, dir := range oldCopies(v, h) {
 		steps = append(steps, deleteDir(plan.StepDeleteData, h, dir, "delete the old copy in "+dir, guard.EtcdStopped(h)))
 	}
-	if f := view.HostOrZero(v, h).Facts.Files[member.RolloutPath(view.LayoutOn(v, h))]; len(f.Content) > 0 {
+	if f := v.HostOrZero(h).Facts.Files[member.RolloutPath(v.LayoutOn(h))]; len(f.Content) > 0 {
 		steps = append(steps, step.EndRecord(v, h, member.Rollout{}))
 	}
 	return steps
@@ -129,7 +129,7 @@ func deleteOldCopies(v view.View, h string) (steps []plan.Step) {
 
 func deleteData(v view.View, h string) (steps []plan.Step) {
 	dirs := guard.EtcdDirs(v, h)
-	if view.WALLinkAt(v, h, member.DefaultWALDir(view.InstallationOn(v, h).DataDir)) != "" {
+	if v.WALLinkAt(h, member.DefaultWALDir(view.InstallationOn(v, h).DataDir)) != "" {
 		slices.Reverse(dirs) // only that link may show where the WAL is
 	}
 	for _, dir := range dirs {
@@ -141,10 +141,10 @@ func deleteData(v view.View, h string) (steps []plan.Step) {
 
 // removeKey removes the member's key, unless it is deleted with its directory.
 func removeKey(v view.View, h string, deletesDir bool) []plan.Step {
-	l := view.LayoutOn(v, h)
+	l := v.LayoutOn(h)
 	isOwn := step.IsEtcdsOwnKey(v, h, l.Key) && step.ClientUsing(v, h, l.Key) == ""
 	goesWithDir := deletesDir && path.Dir(l.Key) == l.OwnDir()
-	if !l.TLS || !isOwn || view.IsUsedByOtherMember(v, h, l.Key) || goesWithDir {
+	if !l.TLS || !isOwn || v.IsUsedByOtherMember(h, l.Key) || goesWithDir {
 		return nil
 	}
 	return []plan.Step{step.RemoveKey(h, l.Key, guard.EtcdStopped(h))}
@@ -152,7 +152,7 @@ func removeKey(v view.View, h string, deletesDir bool) []plan.Step {
 
 // removeConfig deletes the whole configuration directory, or else the configuration and the password.
 func removeConfig(v view.View, h string, deletesDir bool) []plan.Step {
-	l, stopped := view.LayoutOn(v, h), guard.EtcdStopped(h)
+	l, stopped := v.LayoutOn(h), guard.EtcdStopped(h)
 	if deletesDir {
 		return []plan.Step{deleteDir(plan.StepDeleteConfigDir, h, l.OwnDir(), "delete configuration and key",
 			stopped)}
@@ -168,8 +168,8 @@ func removeConfig(v view.View, h string, deletesDir bool) []plan.Step {
 // ownsConfDir reports whether the directory of the configuration has only the member's files
 // and their copies. Other tools keep more there, such as the only key of the CA.
 func ownsConfDir(v view.View, h string) bool {
-	l := view.LayoutOn(v, h)
-	return l.OwnDir() != "" && !slices.ContainsFunc(view.HostOrZero(v, h).Facts.Dirs[l.OwnDir()].Entries,
+	l := v.LayoutOn(h)
+	return l.OwnDir() != "" && !slices.ContainsFunc(v.HostOrZero(h).Facts.Dirs[l.OwnDir()].Entries,
 		func(entry string) bool {
 			file := path.Join(l.OwnDir(), backupSuffix.ReplaceAllString(entry, ""))
 			return !slices.Contains([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, file)
@@ -180,7 +180,7 @@ func ownsConfDir(v view.View, h string) bool {
 var backupSuffix = regexp.MustCompile(`(\.etcdrill.*|(\.[0-9][0-9.@:-]*)?~|\.(bak|old|orig|rpmnew|rpmsave|dpkg-\w+))$`)
 
 func keptKeyWarnings(v view.View, h string) []advice.Note {
-	key := view.LayoutOn(v, h).Key
+	key := v.LayoutOn(h).Key
 	if client := step.ClientUsing(v, h, key); client != "" {
 		return []advice.Note{advice.NoteOn(h, "%s on %s is not deleted, because %s uses it", key, h, client)}
 	}

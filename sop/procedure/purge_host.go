@@ -123,7 +123,7 @@ func noForeignEtcd(name string) plan.Safeguard {
 			spec := v.Spec(name)
 			who, _ := view.Identify(view.WALHead(facts, spec))
 			_, runs := facts.Ports[spec.PeerPort]
-			if !runs && !facts.Units[view.UnitName(v, name)].Runs() {
+			if !runs && !facts.Units[v.UnitName(name)].Runs() {
 				return nil
 			}
 			if v.Linear && hasClusterData(v, name) && !view.RunsUnknownEtcd(v, name) {

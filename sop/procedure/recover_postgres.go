@@ -41,7 +41,7 @@ func announcePause(pl *plan.Plan, v view.View, d memberData) {
 	announce(pl, v, advice.Notef("Patroni of %s comes back paused, with its present configuration. It is resumed once "+
 		"the instance that has the WAL of all others is the primary, "+
 		"unless it was paused before", view.JoinClusters(names)))
-	announceChoices(pl, v, recovery.Preview(v, d.snapshot, view.SeedOf(v, d.record.Token)))
+	announceChoices(pl, v, recovery.Preview(v, d.snapshot, v.SeedOf(d.record.Token)))
 	if d.snapshot.Auth && !d.raisesRaftIndex {
 		plan.WarnOfFollowUp(pl, v, advice.NewNote("restart each Patroni that does not reach the new cluster: "+
 			"its token of the old one makes its requests hang"))
@@ -113,10 +113,10 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Retur
 		isChosen[p.Primary.Host] = isChosen[p.Primary.Host] || (p.IsChosen(p.Primary) && !p.StaysStopped())
 	}
 	for _, name := range plan.PostgresHosts(v) {
-		h := view.HostOrZero(v, name)
-		c := view.PatroniClient(h)
+		h := v.HostOrZero(name)
+		c := h.PatroniClient()
 		unit := h.Facts.Units[c.Unit]
-		isStopped := unit.Load == "loaded" && unit.Enabled != "disabled" && !view.RunsClient(h, c)
+		isStopped := unit.Load == "loaded" && unit.Enabled != "disabled" && !h.RunsClient(c)
 		fence := view.FenceOf(h, c.Unit)
 		isTakenCareOf := len(fence.Units) > 0 || fence.Excluded || isChosen[name]
 		if isStopped && !isTakenCareOf && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {

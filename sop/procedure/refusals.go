@@ -44,7 +44,7 @@ func refuseExistingVoter(h string, m view.Member, hint advice.Text) error {
 // checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
 // inventory does not have.
 func checkHosts(v view.View, names []string) error {
-	hint := "name hosts of the inventory, separated by commas: " + view.JoinHosts(view.MemberStates(v))
+	hint := "name hosts of the inventory, separated by commas: " + view.JoinHosts(v.MemberStates())
 	for i, h := range names {
 		if !inInventory(v, h) {
 			if slices.Contains(health.HostsToAdd(v), h) {

@@ -97,7 +97,7 @@ func (p RemoveMember) Plan(v view.View) (plan.Plan, error) {
 		GiveUp:   r.rollbackCommand(v),
 	}
 	plan.Warn(&pl, v, r.warnings(v)...)
-	if !view.HostOrZero(v, h).Reachable() {
+	if !v.HostOrZero(h).Reachable() {
 		warnOfUnreachableHost(&pl, v, h)
 	}
 	if len(r.alarms) == 0 {
@@ -160,7 +160,7 @@ func (r hostRemoval) steps(v view.View) []plan.Step {
 	}
 	steps := removeVoter(v, m, nil, spareVoteSafeguards(v, m)...)
 	steps = replaceStepSafeguards(steps, noAlarm, guard.NothingElsePending(m))
-	if view.IsJoining(m) {
+	if m.IsJoining() {
 		steps = replaceStepSafeguards(steps, guard.OneClusterIgnoring(r.host))
 	}
 	return steps
@@ -175,7 +175,7 @@ func (r hostRemoval) disarmAlarms(pl *plan.Plan, v view.View) {
 // retireHost adds the stage that stops etcd and sets its data aside, unless that data is not the member's.
 func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 	h := p.Host
-	if !view.HostOrZero(v, h).Reachable() {
+	if !v.HostOrZero(h).Reachable() {
 		return
 	}
 	if why := r.checkOwnData(v); errors.Is(why, plan.ErrRefused) {
@@ -200,7 +200,7 @@ func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 // checkOwnData checks the data on the host of a pending member, which may never have started there,
 // or may have created another cluster.
 func (r hostRemoval) checkOwnData(v view.View) error {
-	if !r.listed || !view.IsJoining(r.member) {
+	if !r.listed || !r.member.IsJoining() {
 		return nil
 	}
 	own := guard.DataBelongsToCluster(r.host)
@@ -235,7 +235,7 @@ func (r hostRemoval) rollbackCommand(v view.View) string {
 	switch {
 	case len(r.alarms) > 0:
 		return ""
-	case r.listed && !view.IsJoining(r.member):
+	case r.listed && !r.member.IsJoining():
 		return advice.ReloadConfig().GiveUp()
 	case r.listed && !guard.HasStandardPeerURL(v, r.member):
 		return ""

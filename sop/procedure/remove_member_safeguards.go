@@ -35,7 +35,7 @@ func (r hostRemoval) clusterSafeguards(v view.View) []plan.Safeguard {
 		guard.InventoryAgrees(h),
 		guard.VotersKeepUp(h),
 	}
-	if !r.listed || view.IsJoining(m) {
+	if !r.listed || m.IsJoining() {
 		needs = replaceSafeguards(needs, guard.OneClusterIgnoring(h))
 	}
 	switch {
@@ -45,7 +45,7 @@ func (r hostRemoval) clusterSafeguards(v view.View) []plan.Safeguard {
 		return needs
 	}
 	needs = append(needs, guard.NoAlarm())
-	if view.CountsForQuorum(v, m) { // not for a dead member: no upgrade can finish until it is removed
+	if v.CountsForQuorum(m) { // not for a dead member: no upgrade can finish until it is removed
 		needs = append(needs, guard.SameMinorVersion())
 	}
 	needs = append(needs, guard.CanRemove(m.ID))
@@ -56,7 +56,7 @@ func (r hostRemoval) clusterSafeguards(v view.View) []plan.Safeguard {
 // blocksDefragment reports whether m is a voter that counts as dead and may be removed under a NOSPACE
 // alarm. While it is in the member list, the cluster cannot be defragmented.
 func blocksDefragment(v view.View, m view.Member, obsolete []view.Alarm) bool {
-	isDeadVoter := !m.Learner && !view.CountsForQuorum(v, m)
+	isDeadVoter := !m.Learner && !v.CountsForQuorum(m)
 	return isDeadVoter && len(obsolete) == 0 && noAlarmButNoSpace().Holds(v) == nil
 }
 
@@ -76,7 +76,7 @@ func othersAnswer(id uint64) plan.Safeguard {
 	s := guard.EveryVoterAnswers()
 	s.Holds = func(v view.View) error {
 		m, ok := v.ByID(id)
-		if !ok || !view.CountsForQuorum(v, m) {
+		if !ok || !v.CountsForQuorum(m) {
 			return nil
 		}
 		return guard.EveryVoterAnswers(v.HostOf(m)).Holds(v)

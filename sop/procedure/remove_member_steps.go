@@ -47,7 +47,7 @@ func removeVoter(v view.View, m view.Member, to []string, more ...plan.Safeguard
 func transferBeforeRemoval(id uint64, h string, to []string) plan.Step {
 	moved := plan.AnyOf(guard.MemberGone(id), othersAgreeOnLeader(id, h))
 	s := transferLeadership(h, to, moved, guard.MembershipSafeguards(h, hasTransferee(h, to...))...)
-	return plan.Reading(s, fact.OnlyUnit)
+	return s.Reading(fact.OnlyUnit)
 }
 
 func removeFromMemberList(remove plan.Expel, needs ...plan.Safeguard) plan.Step {

@@ -44,7 +44,7 @@ func (p removeOldMember) Plan(v view.View) (plan.Plan, error) {
 // warnOfDivergedInstances is needed because two primaries that were promoted from one timeline get the
 // same next number. Patroni then sees no reason to rewind.
 func warnOfDivergedInstances(pl *plan.Plan, v view.View, h string) {
-	for _, i := range view.PatroniInstances(view.HostOrZero(v, h)) {
+	for _, i := range v.HostOrZero(h).PatroniInstances() {
 		reinit := show.Patroni{Host: h, Config: i}.Ctl("reinit", i.Name, "--force")
 		risk := advice.NoteOn(h, "if the old cluster has had a PostgreSQL primary since its hosts came back, "+
 			"Patroni may take %s for a healthy replica although it has diverged. This command replaces its data "+
@@ -57,5 +57,5 @@ func warnOfDivergedInstances(pl *plan.Plan, v view.View, h string) {
 // hasMemberOfOldCluster reports whether a host's member has another cluster ID than the inventory's cluster.
 func hasMemberOfOldCluster(v view.View, name string) bool {
 	old, exists := view.OldMemberOn(v, name)
-	return exists && old.Cluster != view.OwnClusterID(v)
+	return exists && old.Cluster != v.OwnClusterID()
 }

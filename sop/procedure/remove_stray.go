@@ -69,7 +69,7 @@ func (p removeStray) Plan(v view.View) (plan.Plan, error) {
 		plan.WarnOfFollowUp(&pl, v, advice.NoteOn(h, "its data is on %s", h).
 			Advise("; to stop etcd there afterwards: %s", advice.RemoveMember(h)))
 	}
-	if view.IsJoining(m) {
+	if m.IsJoining() {
 		removePendingStray(&pl, v, m)
 	} else {
 		removeStrayVoter(&pl, v, m)
@@ -146,7 +146,7 @@ func hostsWithDataOf(v view.View, m view.Member) []string {
 // stillJoining checks that the member has not become a running voter since the plan was made.
 func stillJoining(id uint64) plan.Safeguard {
 	return plan.Check(safeguard.NothingPending, func(v view.View) error {
-		if m, listed := v.ByID(id); !listed || view.IsJoining(m) {
+		if m, listed := v.ByID(id); !listed || m.IsJoining() {
 			return nil
 		}
 		return plan.RefusalSpec{

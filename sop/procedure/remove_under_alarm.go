@@ -85,7 +85,7 @@ func noAlarmUnlessProved(name string, known []view.Alarm) plan.Safeguard {
 		r, refused := errors.AsType[*plan.Refusal](err)
 		m, listed := v.At(name)
 		answers := listed && v.Alive(m)
-		if !refused || !answers || !slices.ContainsFunc(v.Looks, view.HasCorruptAlarm) {
+		if !refused || !answers || !slices.ContainsFunc(v.Looks, view.Look.HasCorruptAlarm) {
 			return err
 		}
 		found, hint := DescribeHashes(v, name)
@@ -110,7 +110,7 @@ func DescribeHashes(v view.View, name string) (found string, hint advice.Text) {
 	var reports []string
 	hashes := map[uint32]bool{}
 	sameRange := true
-	for _, m := range view.MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		h, l := v.HostOf(m), v.LookOf(m.ID)
 		evidence := view.DivergenceEvidence(v, h)
 		switch {

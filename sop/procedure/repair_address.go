@@ -17,14 +17,14 @@ import (
 
 // addressSafeguards must hold before members start on some hosts.
 func addressSafeguards(v view.View, names []string) []plan.Safeguard {
-	if len(view.AddressChangesOn(v, names...)) == 0 {
+	if len(v.AddressChangesOn(names...)) == 0 {
 		return nil
 	}
 	return append(guard.NoClones(v), plan.Check(safeguard.PeerURL, checkPeersCanMeet))
 }
 
 func checkPeersCanMeet(v view.View) error {
-	if !health.TooManyMoved(v) || view.ClusterSize(v) == 1 {
+	if !health.TooManyMoved(v) || v.ClusterSize() == 1 {
 		return nil
 	}
 	return plan.RefusalSpec{
@@ -36,7 +36,7 @@ func checkPeersCanMeet(v view.View) error {
 
 // updatesPeerURLLater reports whether the member on a host has to start before its peer URL can be updated.
 func updatesPeerURLLater(v view.View, h string) bool {
-	return !v.Linear && view.HasLeftPeerAddress(v, h)
+	return !v.Linear && v.HasLeftPeerAddress(h)
 }
 
 // latePeerURLUpdates returns those updates.
@@ -54,7 +54,7 @@ func (p RepairMember) latePeerURLUpdates(v view.View) []plan.Stage {
 // addClientUpdates gives the clients the new addresses. Their safeguards are checked at each step, so that
 // no client keeps the member from being repaired.
 func (p RepairMember) addClientUpdates(pl *plan.Plan, v view.View) {
-	changes := view.AddressChangesOn(v, p.Hosts...)
+	changes := v.AddressChangesOn(p.Hosts...)
 	if len(changes) == 0 {
 		return
 	}
@@ -103,7 +103,7 @@ func addPatroniDiscovery(pl *plan.Plan, v view.View, moved string) {
 // restartIsHarmless reports whether a restart of a working member stops nothing else, and loads no edit.
 func restartIsHarmless(v view.View, h string) bool {
 	hasDependents := len(guard.DependenciesOn(v, h)) > 0
-	return view.IsServingVoter(v, h) && guard.SettingsLoaded(h)(v) == nil && !hasDependents
+	return v.IsServingVoter(h) && guard.SettingsLoaded(h)(v) == nil && !hasDependents
 }
 
 // startedAfterMember holds when etcd on a host has started since a moved member began to serve at its new address.

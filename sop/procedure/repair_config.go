@@ -46,7 +46,7 @@ func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 	}
 	write := step.EditSettings(v, edit, "correct "+strings.Join(edit.Values.Names(), ", "))[0]
 	write.ID = plan.StepWriteConfig
-	return backUpAndWrite(v, view.LayoutOn(v, s.Host).Conf, write), nil
+	return backUpAndWrite(v, v.LayoutOn(s.Host).Conf, write), nil
 }
 
 // correctURLs returns the URLs that the configuration should have, and the name if the file is a copy of
@@ -66,7 +66,7 @@ func correctURLs(v view.View, s view.MemberState) settings.Values {
 	}
 	configured := view.Member{ID: s.Member.ID, Name: view.InstallationOn(v, s.Host).Next.Values["name"]}
 	hasOtherName := s.Member.Name != "" && s.Member.Name != configured.Name
-	if len(values) > 0 && hasOtherName && view.SharesName(v, configured) {
+	if len(values) > 0 && hasOtherName && v.SharesName(configured) {
 		values["name"] = s.Member.Name
 	}
 	return values
@@ -77,7 +77,7 @@ func formerPeerURL(v view.View, s view.MemberState) string {
 	if s.HasWrongPeerURL(v) {
 		return s.Member.PeerURLs[0]
 	}
-	if changes := view.AddressChangesOn(v, s.Host); len(changes) > 0 {
+	if changes := v.AddressChangesOn(s.Host); len(changes) > 0 {
 		return view.AtAddress(v.PeerURL(s.Host), changes[0].Old)
 	}
 	return ""
@@ -107,7 +107,7 @@ func correctValues(v view.View, s view.MemberState) settings.Values {
 
 // replaceConfig writes a new configuration, with the other members' settings.
 func replaceConfig(v view.View, h, problem string) ([]plan.Step, error) {
-	l := view.LayoutOn(v, h)
+	l := v.LayoutOn(h)
 	if ignored := health.IgnoredConfig(v, h); ignored != "" {
 		hint := "correct that path in " + l.Unit + " on " + h + ", then run the same command again"
 		return nil, plan.RefusalSpec{
@@ -152,7 +152,7 @@ func droppedSettingsWarnings(v view.View, steps []plan.Step) (warnings []advice.
 			continue
 		}
 		content, err := guard.WantedContent(v, a)
-		old, kept := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)], keysIn(content)
+		old, kept := v.HostOrZero(a.Host).Facts.Files[plan.InstallPath(a)], keysIn(content)
 		dropped := slices.DeleteFunc(keysIn(old.Content), func(key string) bool { return slices.Contains(kept, key) })
 		if err == nil && len(dropped) > 0 {
 			warnings = append(warnings, advice.NoteOn(a.Host, "%s on %s is replaced by one like the other members', "+

@@ -24,11 +24,11 @@ import (
 func repairUnknownFlag(v view.View, s view.MemberState) (steps []plan.Step, applies bool, err error) {
 	h := s.Host
 	_, rejected, exitsAtFlag := strings.Cut(s.Crash.Line, view.UnknownFlagError)
-	flags := settings.Flags(view.SettingsReaderOn(v, h).Start().Args)
+	flags := settings.Flags(v.SettingsReaderOn(h).Start().Args)
 	if _, given := flags[rejected]; !exitsAtFlag || !given {
 		return nil, false, nil
 	}
-	facts, l := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h)
+	facts, l := v.HostOrZero(h).Facts, v.LayoutOn(h)
 	file, form := fileWithFlag(facts, l.Unit, rejected)
 	dropped := version.Etcd(facts.Etcd.Version).RemovedSettings()
 	replacement, wasDropped := dropped[rejected]
@@ -52,7 +52,7 @@ func repairUnknownFlag(v view.View, s view.MemberState) (steps []plan.Step, appl
 
 // removeFromFile returns the steps that give a file the content that it has without something.
 func removeFromFile(v view.View, h, removed, file string, content []byte) []plan.Step {
-	old := view.HostOrZero(v, h).Facts.Files[file]
+	old := v.HostOrZero(h).Facts.Files[file]
 	a := step.WriteSecretLike(old, file, content)
 	write := writeConf(v, h, plan.On{Host: h, Act: a}, guard.HasContent(h, file, content))
 	write.Title = "remove " + removed + " from " + file
@@ -62,7 +62,7 @@ func removeFromFile(v view.View, h, removed, file string, content []byte) []plan
 // repairConflicts repairs a member that has settings both as flags and as variables. The form of its
 // configuration decides which stay. It handles one file, and returns no steps if it finds none.
 func repairConflicts(v view.View, h string) ([]plan.Step, error) {
-	in, facts := view.InstallationOn(v, h), view.HostOrZero(v, h).Facts
+	in, facts := view.InstallationOn(v, h), v.HostOrZero(h).Facts
 	for _, name := range []string{"data-dir", "wal-dir", "name"} { // they decide which data etcd starts with
 		if variable := in.Next.Conflicts[name]; variable != "" && variable != in.Next.Values[name] {
 			hint := "on " + h + ", remove the one that the member has not run with, then run the same command again"
@@ -110,12 +110,12 @@ func refuseUnknownFlag(v view.View, h, file, flag, replacement string) error {
 		edit = fmt.Sprintf("replace --%s with %s", flag, replacement)
 	}
 	if file == "" {
-		file = "the command line of " + view.LayoutOn(v, h).Unit
+		file = "the command line of " + v.LayoutOn(h).Unit
 	}
 	hint := fmt.Sprintf("in %s on %s, %s; then run the same command again", file, h, edit)
 	return plan.RefusalSpec{
 		Safeguard: safeguard.SettingsReadable, Host: h,
-		Found: fmt.Sprintf("etcd %s does not have the flag --%s", view.HostOrZero(v, h).Facts.Etcd.Version, flag),
+		Found: fmt.Sprintf("etcd %s does not have the flag --%s", v.HostOrZero(h).Facts.Etcd.Version, flag),
 		Hint:  advice.Say(hint),
 	}.Build()
 }

@@ -34,7 +34,7 @@ func (p RepairMember) traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
 		IgnoresClients: true,
 		Recovers:       true,
-		ChangesVoters:  func(v view.View) bool { return len(view.AddressChangesOn(v, p.Hosts...)) > 0 },
+		ChangesVoters:  func(v view.View) bool { return len(v.AddressChangesOn(p.Hosts...)) > 0 },
 	}
 }
 
@@ -97,24 +97,24 @@ func (p RepairMember) repair(v view.View, s view.MemberState) ([]plan.Step, erro
 			steps = append(steps, unknown)
 		}
 	}
-	hasOldSettings := len(conf) > 0 || tlsNeedsRestart || s.HasStaleClientURL(v) || view.HasUnloadedCA(v, s)
+	hasOldSettings := len(conf) > 0 || tlsNeedsRestart || s.HasStaleClientURL(v) || v.HasUnloadedCA(s)
 	if hasOldSettings || !s.Unit.Runs() || isStuck(v, s, len(tlsFiles) > 0) {
 		return append(steps, p.restart(v, s)...), nil
 	}
-	l := view.LayoutOn(v, s.Host)
+	l := v.LayoutOn(s.Host)
 	mayRestart := plan.UnknownWithoutRoot(v, plan.StepRestart, "restart etcd", s.Host, l.Conf, l.CA)
 	return append(steps, mayRestart...), nil
 }
 
 // unknownRepairs returns placeholders for the repair of the files that only root can check.
 func unknownRepairs(v view.View, h string) []plan.Step {
-	l := view.LayoutOn(v, h)
+	l := v.LayoutOn(h)
 	steps := plan.UnknownWithoutRoot(v, plan.StepWriteConfig, "correct "+l.Conf, h, l.Conf)
 	if !l.TLS {
 		return steps
 	}
 	steps = append(steps, plan.UnknownWithoutRoot(v, plan.WriteStepIDs[view.CACert], "write "+l.CA, h, l.CA)...)
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		steps = slices.Concat(steps,
 			plan.UnknownWithoutRoot(v, plan.WriteStepIDs[view.ServerKey], "write "+p.Key, h, p.Cert, p.Key),
 			plan.UnknownWithoutRoot(v, plan.StepWriteCert, "write "+p.Cert, h, p.Cert, p.Key))
@@ -137,7 +137,7 @@ func (p RepairMember) restart(v view.View, s view.MemberState) []plan.Step {
 	h := s.Host
 	done := plan.All(guard.UnitStartedAfter(h, p.Since), guard.ConfigLoaded(h), hasReadCA(h))
 	steps := enableUnitSteps(v, h)
-	isInQuorum := v.Linear && s.Alive && view.CountsForQuorum(v, s.Member)
+	isInQuorum := v.Linear && s.Alive && v.CountsForQuorum(s.Member)
 	if !isInQuorum || len(v.Voters()) <= 1 {
 		return append(steps, step.RestartEtcd(v, h, done))
 	}
@@ -150,8 +150,8 @@ func (p RepairMember) restart(v view.View, s view.MemberState) []plan.Step {
 // hasReadCA holds unless the member's CA file was changed since etcd started.
 func hasReadCA(h string) plan.Condition {
 	return func(v view.View) error {
-		facts, ca := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h).CA
-		if facts.Files[ca].Changed.After(facts.Units[view.UnitName(v, h)].Since) {
+		facts, ca := v.HostOrZero(h).Facts, v.LayoutOn(h).CA
+		if facts.Files[ca].Changed.After(facts.Units[v.UnitName(h)].Since) {
 			return fmt.Errorf("%s on %s was changed since etcd started", ca, h)
 		}
 		return nil
@@ -211,14 +211,14 @@ func repairBinary(v view.View, h string) ([]plan.Step, error) {
 			Hint:  advice.Say("install the version that the members run"),
 		}.Build()
 	}
-	from, binary := sources[0], view.LayoutOn(v, h).Binary
+	from, binary := sources[0], v.LayoutOn(h).Binary
 	install := plan.CopyProgram{
 		FromHost: from.Name,
-		FromPath: view.LayoutOn(v, from.Name).Binary,
+		FromPath: v.LayoutOn(from.Name).Binary,
 		ToHost:   h,
 		ToPath:   binary,
 	}
-	if old := view.HostOrZero(v, h).Facts.Etcd.Version; old != "" {
+	if old := v.HostOrZero(h).Facts.Etcd.Version; old != "" {
 		install.Backup = host.CopyProgram{From: binary, Path: stagedPath(v, h, old)}
 	}
 	return []plan.Step{{

@@ -75,7 +75,7 @@ func rollingOrder(v view.View) []view.Member {
 // restartStage restarts one member, unless done already holds.
 func restartStage(v view.View, h string, done plan.Condition, soak time.Duration) plan.Stage {
 	watchUnit := soakAfterStart(h, soak)
-	watchUnit = plan.Reading(watchUnit, fact.OnlyUnit)
+	watchUnit = watchUnit.Reading(fact.OnlyUnit)
 	steps := slices.Concat(prepareRestart(v, h, done), step.RestartFollower(v, h, done))
 	return stage("restart "+v.MemberName(h), append(steps, watchUnit)...)
 }

@@ -64,7 +64,7 @@ func (p Restore) traits() plan.ProcedureTraits {
 		LostHosts:     func(v view.View) []string { return p.unfencedHosts(v, p.record(v)) },
 		ChangesVoters: func(v view.View) bool {
 			hasOtherHosts := len(p.droppedHosts(v)) > 0 || len(p.Snapshot.PeerURLs) != len(v.Wanted.Hosts)
-			return hasOtherHosts || len(view.AddressChanges(v)) > 0
+			return hasOtherHosts || len(v.AddressChanges()) > 0
 		},
 	}
 }

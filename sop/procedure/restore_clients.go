@@ -44,7 +44,7 @@ func (p Restore) findStranded(v view.View) (old, stranded []string, mayWork stri
 		wanted = append(wanted, v.ClientURL(h.Name))
 	}
 	for _, h := range v.Hosts {
-		patroni := view.ManagedPatroni(h)
+		patroni := h.ManagedPatroni()
 		if isStrandedByNewAddresses(v, h, patroni) {
 			stranded = append(stranded, h.Name)
 			continue
@@ -64,14 +64,14 @@ func (p Restore) findStranded(v view.View) (old, stranded []string, mayWork stri
 // isStrandedByNewAddresses reports whether a Patroni of this cluster needs a restart after a change of addresses.
 // Its file does not show what its process knows, because the user has just edited that file.
 func isStrandedByNewAddresses(v view.View, h view.HostView, i clients.PatroniInstance) bool {
-	changes := view.AddressChanges(v)
+	changes := v.AddressChanges()
 	if len(changes) == 0 || !plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, i.Client)) {
 		return false
 	}
 	keepsEndpoint := slices.ContainsFunc(v.Wanted.Hosts, func(spec inventory.Host) bool {
 		url := []string{v.ClientURL(spec.Name)}
-		hasMoved := len(view.AddressChangesOn(v, spec.Name)) > 0
-		wasMembersURL := !hasMoved || config.MeetsCluster(url, view.OldClientURLs(v, changes))
+		hasMoved := len(v.AddressChangesOn(spec.Name)) > 0
+		wasMembersURL := !hasMoved || config.MeetsCluster(url, v.OldClientURLs(changes))
 		return wasMembersURL && config.MeetsCluster(url, i.Etcd.Endpoints)
 	})
 	return !keepsEndpoint || !recovery.ReadInstance(v, h, i).Answers()
@@ -79,7 +79,7 @@ func isStrandedByNewAddresses(v view.View, h view.HostView, i clients.PatroniIns
 
 // announceAddresses has the user confirm what no probe can show: a clone may be off, or in another network.
 func announceAddresses(pl *plan.Plan, v view.View) {
-	if changes := view.AddressChanges(v); len(changes) > 0 {
+	if changes := v.AddressChanges(); len(changes) > 0 {
 		announce(pl, v, advice.NewNote("the hosts have new addresses: "+view.DescribeAddressChanges(changes)).
 			Advise(". Go on only if they are the same machines, "+
 				"and no copy of them runs etcd or PostgreSQL or will start again"))
@@ -127,8 +127,8 @@ func (p Restore) announceStranded(pl *plan.Plan, v view.View, record view.Restor
 			"and restore with -again"))
 	}
 	for _, name := range record.Stranded {
-		h := view.HostOrZero(v, name)
-		i := recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+		h := v.HostOrZero(name)
+		i := recovery.ReadInstance(v, h, h.ManagedPatroni())
 		if !i.PatroniRuns || !i.IsWithoutEtcd() {
 			continue
 		}

@@ -33,7 +33,7 @@ func UntouchedSince(v view.View, t time.Time) bool {
 		if !isInspected {
 			return false
 		}
-		if !hv.Reachable() && (view.RefusesAccess(hv) || view.ReportOn(v, h.Name).Answers()) {
+		if !hv.Reachable() && (hv.RefusesAccess() || view.ReportOn(v, h.Name).Answers()) {
 			return false
 		}
 		for _, path := range view.DataDirs(h) {

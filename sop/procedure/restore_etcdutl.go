@@ -29,7 +29,7 @@ func (d memberData) isMadeOnAdmin(v view.View, h string) bool {
 
 // canRestoreOnAdmin reports whether the admin host can make data that the etcd on a host starts from.
 func canRestoreOnAdmin(v view.View, h string) bool {
-	installed, known := version.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version)
+	installed, known := version.ParseRelease(v.HostOrZero(h).Facts.Etcd.Version)
 	canStartFromIt := installed.IsSupported() && installed.Has(version.HasEtcdutl)
 	if known && !canStartFromIt {
 		return false
@@ -41,7 +41,7 @@ func canRestoreOnAdmin(v view.View, h string) bool {
 // etcdutl can bump the revision.
 func etcdutlFits(name string) plan.Condition {
 	return guard.OnHost(name, func(v view.View, facts host.Facts) error {
-		at := view.ToolPath(v, name, "etcdutl")
+		at := v.ToolPath(name, "etcdutl")
 		b := facts.Programs[at]
 		switch {
 		case b.Version == "":
@@ -72,7 +72,7 @@ func (d memberData) installEtcdutl(v view.View, h string, done plan.Condition) [
 	if u == nil {
 		return nil
 	}
-	a := host.PutProgram{From: u.Path, Path: view.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
+	a := host.PutProgram{From: u.Path, Path: v.ToolPath(h, "etcdutl"), SHA256: u.SHA256}
 	return []plan.Step{step.OnHost(plan.StepInstallEtcdutl, "install etcdutl", h,
 		a, plan.AnyOf(done, etcdutlFits(h)), d.restorable(h))}
 }

@@ -131,7 +131,7 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 		own, made := v.ClusterID(), view.ExpectedClusterID(v, note.Token)
 		for _, l := range v.Looks {
 			serves := l.Answers() && l.Leader != 0
-			isOtherCluster := l.ClusterID != made && !view.IsOwnAnswer(v, l)
+			isOtherCluster := l.ClusterID != made && !v.IsOwnAnswer(l)
 			if inInventory(v, l.Host) && serves && isOtherCluster {
 				backUp := show.Shell("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s",
 					show.ClientURL(), show.Word("cluster-"+view.ID(l.ClusterID)+".db"))
@@ -229,7 +229,7 @@ func (p Restore) unfencedHosts(v view.View, note view.Restoring) []string {
 	}
 	if !v.Exists() {
 		for _, u := range p.Snapshot.PeerURLs {
-			name := view.HostOfStoredURL(v, u)
+			name := v.HostOfStoredURL(u)
 			if _, removed := v.Admin.Removed[name]; !removed {
 				add(name)
 			}
@@ -435,7 +435,7 @@ func AllStoppable() plan.Safeguard {
 	return plan.Check(safeguard.Unfenced, func(v view.View) error {
 		names := slices.DeleteFunc(health.StrayHosts(v),
 			func(h string) bool { return !view.ReportOn(v, h).Answers() })
-		for _, s := range view.GoneHosts(v) {
+		for _, s := range v.GoneHosts() {
 			if guard.IsReachableFromPeers(v, s.Host) && (v.Admin.Restoring == nil || v.Admin.Restoring.Done) {
 				names = append(names, s.Host)
 			}

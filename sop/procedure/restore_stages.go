@@ -91,7 +91,7 @@ func (p Restore) prepareStages(v view.View, d memberData) []plan.Stage {
 			step.ProvideSettingsFiles(v, h, plan.RestoredSettings(d.record, v, h), d.record.SettingsFrom,
 				restored),
 		)
-		if p.Snapshot.Auth && view.RootPassword(v) != "" && step.MembersKeepPassword(v) {
+		if p.Snapshot.Auth && v.RootPassword() != "" && step.MembersKeepPassword(v) {
 			files = append(files, step.SetUpLogin(v, h)...)
 		}
 	}
@@ -151,7 +151,7 @@ func (p Restore) clientUpdates(v view.View, record view.Restoring) step.Endpoint
 func (p Restore) droppedHosts(v view.View) []string {
 	var names []string
 	for _, u := range p.Snapshot.PeerURLs {
-		name := view.HostOfStoredURL(v, u)
+		name := v.HostOfStoredURL(u)
 		if !slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return h.Name == name }) {
 			names = append(names, name)
 		}

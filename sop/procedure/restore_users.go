@@ -72,8 +72,8 @@ func (p Restore) announceAuthOff(pl *plan.Plan, v view.View, record view.Restori
 	if p.Snapshot.Auth || v.ClusterID() == view.ExpectedClusterID(v, record.Token) {
 		return
 	}
-	isOn, isKnown := view.AuthEnabled(v)
-	hasLogins := len(clientUsers(v)) > 0 || view.RootPassword(v) != ""
+	isOn, isKnown := v.AuthEnabled()
+	hasLogins := len(clientUsers(v)) > 0 || v.RootPassword() != ""
 	if isOn || (!isKnown && hasLogins) {
 		off := advice.NewNote("authentication is off in the snapshot, so the restored cluster asks no client for a login")
 		announce(pl, v, off.Advise("; to turn it on afterwards, run %s", advice.Run(advice.TargetEnableAuth)))

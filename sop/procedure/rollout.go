@@ -67,10 +67,10 @@ func newRollout(v view.View, since time.Time, soak time.Duration) rollout {
 func newMemberChange(v view.View, m view.Member) memberChange {
 	h := v.HostOf(m)
 	in := view.InstallationOn(v, h)
-	c := memberChange{host: h, id: m.ID, wanted: in.Wanted, record: view.RolloutOn(v, h)}
+	c := memberChange{host: h, id: m.ID, wanted: in.Wanted, record: v.RolloutOn(h)}
 	c.record.Member = m.ID
-	c.record.ClientPorts = view.RolloutClientPorts(v, h)
-	c.record.PeerPorts = view.RolloutPeerPorts(v, h)
+	c.record.ClientPorts = v.RolloutClientPorts(h)
+	c.record.PeerPorts = v.RolloutPeerPorts(h)
 	if in.Name != in.Wanted.Name {
 		c.record.Names = withNew(c.record.Names, in.Name)
 	}
@@ -99,7 +99,7 @@ func (c memberChange) identitySettings(v view.View) settings.Values {
 	peers := settings.Items(in.Next.Values[key])
 	own := slices.Index(peers, in.Next.Values["name"]+"="+in.Next.Values["initial-advertise-peer-urls"])
 	changesEntry := len(c.record.Names)+len(c.record.PeerPorts) > 0
-	if changesEntry && own >= 0 && in.Editable(view.HostOrZero(v, c.host).Facts.Files[in.Conf].Content, key) {
+	if changesEntry && own >= 0 && in.Editable(v.HostOrZero(c.host).Facts.Files[in.Conf].Content, key) {
 		peers[own] = c.wanted.Name + "=" + c.wanted.PeerURL
 		values[key] = strings.Join(peers, ",")
 	}
@@ -163,8 +163,8 @@ func (r rollout) stoppedHosts(v view.View) []string {
 
 // UnfinishedRollouts returns the hosts that still have an old port or an old copy of their data.
 func UnfinishedRollouts(v view.View) (hosts []string) {
-	for _, m := range view.MembersByHost(v) {
-		if view.RolloutOn(v, v.HostOf(m)).Member == 0 {
+	for _, m := range v.MembersByHost() {
+		if v.RolloutOn(v.HostOf(m)).Member == 0 {
 			continue
 		}
 		c := newMemberChange(v, m)
@@ -203,7 +203,7 @@ func (c memberChange) unknownMove(v view.View) []plan.Step {
 		return nil
 	}
 	return plan.UnknownWithoutRoot(v, plan.StepCopyData, "stop etcd and move its data, if it is not where the inventory says",
-		c.host, view.LayoutOn(v, c.host).Conf)
+		c.host, v.LayoutOn(c.host).Conf)
 }
 
 // moveData is the first round.
@@ -268,7 +268,7 @@ func (r rollout) advertiseNewPorts(v view.View) (stages []plan.Stage) {
 		edit := step.EditSettings(v, c.advertise, "advertise the new client port")
 		edit[0].Needs = []plan.Safeguard{guard.QuorumHolds(), newClientPortsReached(r.hosts())}
 		edit[0].Until = plan.All(edit[0].Until, c.listensOnBothPorts())
-		edit[0] = plan.Reading(edit[0], fact.OtherHosts(plan.EndpointListHosts(v)...), fact.PeerLinks)
+		edit[0] = edit[0].Reading(fact.OtherHosts(plan.EndpointListHosts(v)...), fact.PeerLinks)
 		advertised := plan.All(edit[0].Until, guard.UnitStartedAfter(h, r.since), guard.SettingsLoaded(h))
 		steps := append(edit, restartStage(v, h, advertised, r.soak).Steps...)
 		stages = append(stages, stage("advertise the new port of "+v.MemberName(h), steps...))
@@ -304,7 +304,7 @@ func (r rollout) begin(v view.View) []plan.Stage {
 		write := step.WriteRecord(v, c.host, plan.StepBeginRollout, "record the change", c.record)
 		switch {
 		case !c.record.HasChanges() || write.Until(v) == nil:
-		case view.RolloutOn(v, c.host).Member == 0:
+		case v.RolloutOn(c.host).Member == 0:
 			added = append(added, write)
 		default:
 			updated = append(updated, write)
@@ -327,7 +327,7 @@ func (r rollout) finish(v view.View) []plan.Stage {
 }
 
 func (c memberChange) recordPath(v view.View) string {
-	return member.RolloutPath(view.LayoutOn(v, c.host))
+	return member.RolloutPath(v.LayoutOn(c.host))
 }
 
 // isListedAsWanted holds when the member list has the wanted name and URLs.
@@ -363,7 +363,7 @@ func (r rollout) announce(pl *plan.Plan, v view.View) {
 	}
 	plan.WarnOfFollowUp(pl, v, slices.Concat(undone, followUps)...)
 	if len(r.members) > 0 {
-		changes := view.PendingChangesOf(v, varname.Data, varname.WALDir, varname.Port, varname.PeerPort)
+		changes := v.PendingChangesOf(varname.Data, varname.WALDir, varname.Port, varname.PeerPort)
 		plan.AskBefore(pl, view.DescribeChanges(changes))
 	}
 }

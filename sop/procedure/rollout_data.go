@@ -48,7 +48,7 @@ func (c memberChange) switchesDirs() bool { return len(c.wanted.Moves)+len(c.rel
 // isStoppedForMove reports whether an interrupted move may have left the member stopped.
 func (c memberChange) isStoppedForMove(v view.View) bool {
 	s := view.MemberStateOn(v, c.host)
-	return len(view.RolloutOn(v, c.host).Moves) > 0 && s.Reachable && !s.Alive && s.Data == view.DataOwn
+	return len(v.RolloutOn(c.host).Moves) > 0 && s.Reachable && !s.Alive && s.Data == view.DataOwn
 }
 
 // hasMoved holds when the member's data is in the wanted directories, and its next start uses them.
@@ -150,7 +150,7 @@ func isCopied(h string, m member.Move) plan.Condition {
 	return guard.OnHost(h, func(v view.View, facts host.Facts) error {
 		from, to := facts.Dirs[m.From.Path], facts.Dirs[m.To.Path]
 		hasSameFiles := len(to.Entries) > 0 && slices.Equal(from.Entries, to.Entries) && bytes.Equal(from.WALHead, to.WALHead)
-		isLink := view.WALLinkAt(v, h, m.To.Path) != ""
+		isLink := v.WALLinkAt(h, m.To.Path) != ""
 		if !hasSameFiles || isLink || view.IsOlderCopy(to, from) || to.Changed.After(from.Changed) {
 			return fmt.Errorf("%s on %s is not a current copy of %s", m.To.Path, h, m.From.Path)
 		}
@@ -180,10 +180,10 @@ func (c memberChange) switchDirs(v view.View) (steps []plan.Step) {
 
 // linksWAL reports whether member/wal is still to become a link to the WAL. A mount point cannot.
 func (c memberChange) linksWAL(v view.View) bool {
-	w, dirs := c.wanted, view.HostOrZero(v, c.host).Facts.Dirs
+	w, dirs := c.wanted, v.HostOrZero(c.host).Facts.Dirs
 	link := member.DefaultWALDir(w.DataDir)
 	isPossible := w.DataDir != "" && w.WAL.Path != link && !slices.Contains(dirs[w.DataDir].Below, link)
-	return isPossible && (len(c.record.Moves) > 0 || view.HasInstaller(v)) && !view.HasWALLink(v, c.host)
+	return isPossible && (len(c.record.Moves) > 0 || v.HasInstaller()) && !v.HasWALLink(c.host)
 }
 
 func (c memberChange) linkWAL(v view.View, needs ...plan.Safeguard) plan.Step {
@@ -197,7 +197,7 @@ func (c memberChange) finalPaths(v view.View) []string {
 
 // isInDir reports whether a path on a host is in a directory, by its name or behind symbolic links.
 func isInDir(v view.View, h, file, dir string) bool {
-	return view.IsWithin(file, dir) || view.IsWithin(view.RealPath(v, h, file), view.RealPath(v, h, dir))
+	return view.IsWithin(file, dir) || view.IsWithin(v.RealPath(h, file), v.RealPath(h, dir))
 }
 
 // leftPlaces returns the places of the recorded moves whose directories the member does not use afterwards.
@@ -208,9 +208,9 @@ func (c memberChange) leftPlaces(v view.View) []member.Place {
 		used[1] = c.wanted.WAL.Path // a link may still lead to the old place
 	}
 	return slices.DeleteFunc(member.PlacesOf(c.record.Moves), func(p member.Place) bool {
-		isLink := view.WALLinkAt(v, c.host, p.Dir) != "" || p.Dir == member.DefaultWALDir(c.wanted.DataDir) && c.linksWAL(v)
+		isLink := v.WALLinkAt(c.host, p.Dir) != "" || p.Dir == member.DefaultWALDir(c.wanted.DataDir) && c.linksWAL(v)
 		isUsed := func(dir string) bool {
-			isReplaced := view.WALLinkAt(v, c.host, dir) != "" && slices.Contains(c.targetPaths(), dir)
+			isReplaced := v.WALLinkAt(c.host, dir) != "" && slices.Contains(c.targetPaths(), dir)
 			return view.IsWithin(dir, p.Dir) || !isReplaced && isInDir(v, c.host, dir, p.Dir)
 		}
 		return isLink || slices.ContainsFunc(used, isUsed)
@@ -227,7 +227,7 @@ func (c memberChange) targetPaths() (all []string) {
 // unusedDirs returns the directories that the member leaves, and that still have data.
 func (c memberChange) unusedDirs(v view.View) (dirs []string) {
 	for _, p := range c.leftPlaces(v) {
-		if len(view.HostOrZero(v, c.host).Facts.Dirs[p.Path].Entries) > 0 {
+		if len(v.HostOrZero(c.host).Facts.Dirs[p.Path].Entries) > 0 {
 			dirs = withNew(dirs, p.Dir)
 		}
 	}
@@ -243,7 +243,7 @@ func (c memberChange) withOldCopies(v view.View) member.Rollout {
 	var earlier []string
 	for _, p := range c.leftPlaces(v) {
 		if slices.ContainsFunc(c.record.Moves, func(m member.Move) bool { return m.From == p }) {
-			for _, aside := range view.HostOrZero(v, c.host).Facts.Dirs[p.Dir].Aside {
+			for _, aside := range v.HostOrZero(c.host).Facts.Dirs[p.Dir].Aside {
 				if !slices.Contains(recorded, aside.Path) {
 					earlier = append(earlier, aside.Path)
 				}
@@ -284,7 +284,7 @@ func servesWithout(h, dir string) plan.Safeguard {
 				found = "the member does not serve"
 			case in.Problem != nil || slices.ContainsFunc(view.PathsInUse(v, h, in.Next.Values), isInside):
 				found = "the member's next start may use " + dir
-			case slices.ContainsFunc(view.HostOrZero(v, h).Facts.Processes[member.Program], hasOpenFile):
+			case slices.ContainsFunc(v.HostOrZero(h).Facts.Processes[member.Program], hasOpenFile):
 				found = "etcd has files open in " + dir
 			case found == "":
 				return nil
@@ -349,8 +349,8 @@ func areNested(v view.View, h, a, b string) bool {
 	if view.IsWithin(a, b) || view.IsWithin(b, a) {
 		return true
 	}
-	isWALLink := view.WALLinkAt(v, h, a) != "" || view.WALLinkAt(v, h, b) != ""
-	a, b = view.RealPath(v, h, a), view.RealPath(v, h, b)
+	isWALLink := v.WALLinkAt(h, a) != "" || v.WALLinkAt(h, b) != ""
+	a, b = v.RealPath(h, a), v.RealPath(h, b)
 	return !isWALLink && a != b && (view.IsWithin(a, b) || view.IsWithin(b, a))
 }
 
@@ -364,10 +364,10 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			if err := view.CheckReadableOn(v, c.host, m.From.Path, m.To.Dir); err != nil {
 				return err
 			}
-			dirs := view.HostOrZero(v, c.host).Facts.Dirs
-			isBegun, isOwnCopy := isRecordedTarget(view.RolloutOn(v, c.host), m.To)
+			dirs := v.HostOrZero(c.host).Facts.Dirs
+			isBegun, isOwnCopy := isRecordedTarget(v.RolloutOn(c.host), m.To)
 			returns := m.To.Dir == path.Clean(view.InstallationOn(v, c.host).DataDir) // the WAL, to the database
-			hasFiles := len(dirs[m.To.Path].Entries) > 0 && view.WALLinkAt(v, c.host, m.To.Path) == ""
+			hasFiles := len(dirs[m.To.Path].Entries) > 0 && v.WALLinkAt(c.host, m.To.Path) == ""
 			hasTarget := func(dir string) bool { return isInDir(v, c.host, m.To.Dir, dir) }
 			r := plan.RefusalSpec{
 				Host:   c.host,
@@ -394,7 +394,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 				r.Needed = "an old directory that can be emptied"
 				r.Hint = advice.Say("if it has the WAL, move only " +
 					"that first, with etcd_wal_dir; then unmount it")
-			case view.CopyWasUsed(v, c.host, m.To.Path):
+			case v.CopyWasUsed(c.host, m.To.Path):
 				r.Found = fmt.Sprintf("the member has already run in %s, and its configuration names %s again",
 					m.To.Dir, m.From.Dir)
 				r.Hint = advice.Say("put the directory that has its latest data in the configuration, and empty the other one")
@@ -453,7 +453,7 @@ func copyFits(c memberChange, dir string) plan.Safeguard {
 		Name: safeguard.Disk,
 		Show: show.OnHost("df -h %s", show.Word(dir)),
 		Holds: func(v view.View) error {
-			dirs := view.HostOrZero(v, c.host).Facts.Dirs
+			dirs := v.HostOrZero(c.host).Facts.Dirs
 			needed := int64(guard.WALPreallocation)
 			for _, m := range c.wanted.Moves {
 				if m.To.Dir == dir && isCopied(c.host, m)(v) != nil {

@@ -187,7 +187,7 @@ func TestMoveToADiskThatIsMountedLate(t *testing.T) {
 				g.OnHost(first, host.Systemctl{Verb: host.DaemonReload})
 				g.Must(procedure.Restart{Since: time.Now()})
 			}
-			followUps := strings.Join(advice.NoteStrings(plan.FollowUpsOf(g.Must(fake.RollOut()).Plan)), "\n")
+			followUps := strings.Join(advice.NoteStrings(g.Must(fake.RollOut()).Plan.FollowUps()), "\n")
 			require.Equal(g.T, c.isNamed, strings.Contains(followUps, "add RequiresMountsFor=/srv/etcd"), "%+v", c)
 		})
 	}

@@ -90,7 +90,7 @@ func listensItself(h string, s side) plan.Safeguard {
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("ss -ltnp"),
 		Holds: func(v view.View) error {
-			c, err := view.SettingsOn(v, h)
+			c, err := v.SettingsOn(h)
 			if err != nil {
 				return plan.RefuseUnknownSettings(h, err)
 			}
@@ -112,11 +112,11 @@ func listensItself(h string, s side) plan.Safeguard {
 
 func newPortFree(h string, s side) plan.Safeguard {
 	return plan.Check(safeguard.PortsFree, func(v view.View) error {
-		by, isTaken := view.HostOrZero(v, h).Facts.Ports[s.wanted]
+		by, isTaken := v.HostOrZero(h).Facts.Ports[s.wanted]
 		in := view.InstallationOn(v, h)
 		isOwn := slices.Contains(view.PortsIn(in.Next.Values[s.listenKey]), s.wanted)
 		isRecorded := slices.Contains(slices.Concat(in.Rollout.ClientPorts, in.Rollout.PeerPorts), s.wanted)
-		closesAtRestart := isRecorded && strings.HasPrefix(by, member.Program) && view.IsNewerThanProcess(v, h, in.Conf)
+		closesAtRestart := isRecorded && strings.HasPrefix(by, member.Program) && v.IsNewerThanProcess(h, in.Conf)
 		if !isTaken || isOwn || closesAtRestart {
 			return nil
 		}
@@ -137,7 +137,7 @@ func (c memberChange) peerURLSteps(v view.View, hosts []string) []plan.Step {
 	}
 	a := plan.UpdatePeerURL{ID: c.id, Host: c.host, URL: c.wanted.PeerURL}
 	update := updatePeerURL(a, guard.QuorumHolds(), peerURLMayChange(c.host), newPeerPortReached(c))
-	return []plan.Step{plan.Reading(update, fact.OtherHosts(hosts...), fact.PeerLinks)}
+	return []plan.Step{update.Reading(fact.OtherHosts(hosts...), fact.PeerLinks)}
 }
 
 func updatePeerURL(a plan.UpdatePeerURL, needs ...plan.Safeguard) plan.Step {
@@ -162,7 +162,7 @@ func newPeerPortReached(c memberChange) plan.Safeguard {
 	return plan.Check(safeguard.PeersReach, func(v view.View) error {
 		for _, m := range v.Voters() {
 			from := v.HostOf(m)
-			problem, tried := view.HostOrZero(v, from).Facts.Dials[address]
+			problem, tried := v.HostOrZero(from).Facts.Dials[address]
 			if !tried {
 				problem = "it could not be tested"
 			}
@@ -212,7 +212,7 @@ func newClientPortsReached(members []string) plan.Safeguard {
 
 // whyNewPortIsBlocked returns "" also for a host that does not reach the old port: it is no client.
 func whyNewPortIsBlocked(v view.View, from, to string) string {
-	in, dials := view.InstallationOn(v, to), view.HostOrZero(v, from).Facts.Dials
+	in, dials := view.InstallationOn(v, to), v.HostOrZero(from).Facts.Dials
 	problem, tried := dials[view.WithoutScheme(in.Wanted.ClientURL)]
 	switch {
 	case in.ClientURL == in.Wanted.ClientURL || dials[view.WithoutScheme(in.ClientURL)] != "":
@@ -255,7 +255,7 @@ func (r rollout) reloadPatroni(v view.View, closing []memberChange) []plan.Stage
 	})
 	steps := restartStage(v, last.host, restarted, r.soak).Steps
 	for i, s := range steps {
-		steps[i] = plan.Reading(s, fact.OtherHosts(first.host))
+		steps[i] = s.Reading(fact.OtherHosts(first.host))
 	}
 	return []plan.Stage{stage("make Patroni reload the member list", steps...)}
 }
@@ -270,7 +270,7 @@ func oldPortWarnings(v view.View, pl plan.Plan) (all []advice.Note) {
 				updated[[2]string{a.Host, plan.RefreshPath(a)}] = true
 			}
 		case plan.EditSettings:
-			updated[[2]string{a.Host, view.LayoutOn(v, a.Host).Conf}] = true
+			updated[[2]string{a.Host, v.LayoutOn(a.Host).Conf}] = true
 		}
 	}
 	for _, h := range v.Hosts {

@@ -19,7 +19,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -175,7 +174,7 @@ func TestRolloutTriesTheClientPortFirst(t *testing.T) {
 
 		delete(client.Unresponsive, blocked)
 		began := time.Now()
-		followUps := advice.NoteStrings(plan.FollowUpsOf(g.Must(fake.RollOut()).Plan))
+		followUps := advice.NoteStrings(g.Must(fake.RollOut()).Plan.FollowUps())
 		require.Less(g.T, time.Since(began), 3*time.Minute, "the run waits for Patroni")
 		require.Equal(g.T, []string{"on " + fake.Hosts[0] + ", change the old client port by hand in /etc/cron.d/backup"}, followUps)
 	})

@@ -55,9 +55,9 @@ func (c memberChange) editUnit(v view.View) (steps []plan.Step) {
 	}
 	edits, _ := reader.UnitEdits(moved) // unitCanFollow reports the error
 	for _, e := range edits {
-		source, id := view.HostOrZero(v, h).Facts.Files[e.Source], plan.StepWriteUnit
+		source, id := v.HostOrZero(h).Facts.Files[e.Source], plan.StepWriteUnit
 		isEdited := func(v view.View, _ host.Facts) error {
-			left, err := view.SettingsReaderOn(v, h).UnitEdits(moved)
+			left, err := v.SettingsReaderOn(h).UnitEdits(moved)
 			if slices.ContainsFunc(left, func(l member.UnitEdit) bool { return l.Path == e.Path }) {
 				return fmt.Errorf("%s on %s names the old directory", e.Source, h)
 			}
@@ -87,7 +87,7 @@ func isAsPlanned(h, file string, content []byte) plan.Safeguard {
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("ls -l %s", show.Word(file)),
 		Holds: func(v view.View) error {
-			if bytes.Equal(view.HostOrZero(v, h).Facts.Files[file].Content, content) {
+			if bytes.Equal(v.HostOrZero(h).Facts.Files[file].Content, content) {
 				return nil
 			}
 			return plan.RefusalSpec{
@@ -132,9 +132,9 @@ func unitCanFollow(c memberChange) plan.Safeguard {
 
 // oldDiskWarnings name the directives with which the unit requires a disk that the member leaves.
 func (c memberChange) oldDiskWarnings(v view.View) (all []advice.Note) {
-	required, old := view.SettingsReaderOn(v, c.host).RequiredMounts(), slices.Collect(maps.Keys(c.renames(v)))
+	required, old := v.SettingsReaderOn(c.host).RequiredMounts(), slices.Collect(maps.Keys(c.renames(v)))
 	for _, point := range slices.Sorted(maps.Keys(required)) {
-		isOn := func(dir string) bool { return view.IsWithin(view.RealPath(v, c.host, dir), point) }
+		isOn := func(dir string) bool { return view.IsWithin(v.RealPath(c.host, dir), point) }
 		if d := required[point]; slices.ContainsFunc(old, isOn) && !slices.ContainsFunc(c.finalPaths(v), isOn) {
 			all = append(all, advice.NoteOn(c.host, "on %s, remove %s=%s from %s before you remove the old disk: "+
 				"the member would not start", c.host, d.Key, d.Value, d.File))
@@ -155,7 +155,7 @@ func (c memberChange) lateMountWarnings(v view.View) (all []advice.Note) {
 		for _, e := range edits {
 			reader.Assuming(e.Path, e.Content)
 		}
-		isOnDisk := func(dir string) bool { return view.IsWithin(view.RealPath(v, c.host, dir), disk.Path) }
+		isOnDisk := func(dir string) bool { return view.IsWithin(v.RealPath(c.host, dir), disk.Path) }
 		if !slices.ContainsFunc(reader.AwaitedPaths(), isOnDisk) {
 			all = append(all, advice.NoteOn(c.host, "on %s, add RequiresMountsFor=%s to the section [Unit] in a drop-in: "+
 				"%s has the option %s, so after a reboot the member may start before that disk is mounted, "+

@@ -108,7 +108,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 	}
 	remaining := step.UnlessDone(pl, v)
 	if remaining.Empty() {
-		plan.Warn(&remaining, v, slices.Concat(p.nextPhaseNote(v), plan.NotesOf(pl))...)
+		plan.Warn(&remaining, v, slices.Concat(p.nextPhaseNote(v), pl.Notes())...)
 	}
 	return remaining, nil
 }

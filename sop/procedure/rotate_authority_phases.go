@@ -136,9 +136,9 @@ func postgresCAWarnings(v view.View, files []plan.PEMFile) (warnings []advice.No
 }
 
 func memberTrustFiles(v view.View) (files []plan.PEMFile) {
-	for _, m := range view.MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		h := v.HostOf(m)
-		files = append(files, plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).CA})
+		files = append(files, plan.PEMFile{Host: h, Path: v.LayoutOn(h).CA})
 	}
 	return files
 }

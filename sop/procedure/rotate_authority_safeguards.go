@@ -40,14 +40,14 @@ func adminHostHasCA() plan.Safeguard {
 // member uses.
 func membersUseRotatedFiles() plan.Safeguard {
 	return plan.Check(safeguard.NamedFiles, func(v view.View) error {
-		l := view.LayoutOn(v, view.AnyHost)
-		for _, m := range view.MembersByHost(v) {
+		l := v.LayoutOn(view.AnyHost)
+		for _, m := range v.MembersByHost() {
 			h := v.HostOf(m)
-			file := view.LayoutOn(v, h).Conf
+			file := v.LayoutOn(h).Conf
 			if err := view.CheckReadableOn(v, h, file); err != nil {
 				return err
 			}
-			hv := view.HostOrZero(v, h)
+			hv := v.HostOrZero(h)
 			if !hv.Facts.Files[file].Exists {
 				// The host is unreachable (another safeguard checks that), or etcd is configured by options.
 				continue
@@ -141,7 +141,7 @@ func membersTrust() plan.Safeguard {
 	return plan.Check(safeguard.MembersTrust, func(v view.View) error {
 		for _, m := range v.Members {
 			h := v.HostOf(m)
-			err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).CA}),
+			err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: h, Path: v.LayoutOn(h).CA}),
 				step.TrustLoaded(h))(v)
 			if err != nil {
 				return plan.RefusalSpec{
@@ -173,7 +173,7 @@ func membersRenewed() plan.Safeguard {
 						Permanent: true,
 					}.Build()
 				}
-				text, err := step.PEMContent(v, plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).Cert})
+				text, err := step.PEMContent(v, plan.PEMFile{Host: h, Path: v.LayoutOn(h).Cert})
 				shown, _ := pki.Fingerprint(text)
 				switch l := v.LookOf(m.ID); {
 				case plan.IsHiddenError(err):
@@ -185,7 +185,7 @@ func membersRenewed() plan.Safeguard {
 				case l.Answers() && l.Served != shown:
 					return lacks("the member presents a different certificate than the one on its disk")
 				}
-				for _, p := range view.ManagedPairs(v, h) {
+				for _, p := range v.ManagedPairs(h) {
 					switch {
 					case !pki.SignedBy(p.CertOnHost(v), v.Admin.Signer):
 						return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", p.Cert,
@@ -220,7 +220,7 @@ func clientsReachable(v view.View) []plan.Safeguard {
 				}.Build()
 			}
 			// The plan has only placeholders for a client whose file is unreadable.
-			for _, a := range plan.ClientTLSConfigs(view.HostOrZero(v, name)) {
+			for _, a := range plan.ClientTLSConfigs(v.HostOrZero(name)) {
 				if why := view.CheckReadableOn(v, name, plan.RefreshPath(a)); why != nil {
 					return why
 				}
@@ -329,7 +329,7 @@ func unknownClientAddresses(v view.View) []string {
 // describeConnections describes the addresses that are connected to members, except for the known ones.
 func describeConnections(v view.View, known func(address string) bool) []string {
 	at := map[string][]string{}
-	for _, m := range view.MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		h := v.HostOf(m)
 		for from := range step.ClientConnections(v, h) {
 			if !known(from) {

@@ -84,7 +84,7 @@ func removeCA(files []plan.PEMFile, needs ...plan.Safeguard) (steps []plan.Step)
 // unknownClientSteps returns a placeholder for each client whose configuration only root can read.
 func unknownClientSteps(v view.View, id plan.StepID, title string) (steps []plan.Step) {
 	for _, h := range slices.DeleteFunc(plan.EndpointListHosts(v), func(h string) bool { return isLeftToUser(v, h) }) {
-		for _, a := range plan.ClientTLSConfigs(view.HostOrZero(v, h)) {
+		for _, a := range plan.ClientTLSConfigs(v.HostOrZero(h)) {
 			file := plan.RefreshPath(a)
 			steps = append(steps, plan.UnknownWithoutRoot(v, id, title+" that "+file+" names", h, file)...)
 		}
@@ -115,7 +115,7 @@ func (p RotateAuthority) restartStages(v view.View) []plan.Stage {
 	var stages []plan.Stage
 	for _, m := range rollingOrder(v) {
 		h := v.HostOf(m)
-		written := p.bundleWritten(plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).CA})
+		written := p.bundleWritten(plan.PEMFile{Host: h, Path: v.LayoutOn(h).CA})
 		stages = append(stages, restartStage(v, h, plan.All(written, step.TrustLoaded(h)), p.Soak))
 	}
 	return stages
@@ -138,18 +138,18 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 	for _, cluster := range step.PostgresClusters(v) {
 		pg := health.PostgresState(v, cluster)
 		for _, h := range step.VIPOrder(v, pg) {
-			conf := plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
+			conf := plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(v.HostOrZero(h)))
 			isOwn := func(c plan.ClientTLS) bool { return c.Host == h && c.From == plan.RefreshPath(conf) }
 			i, unit := slices.IndexFunc(clients, isOwn), plan.ClientUnit(v, conf)
 			if i < 0 && !isLeftToUser(v, h) {
 				steps = append(steps, step.UnknownVIPRestart(v, h)...)
 			}
-			if i < 0 || !view.UnitRuns(v, h, unit) {
+			if i < 0 || !v.UnitRuns(h, unit) {
 				continue
 			}
 			loaded := p.hasLoadedNewFiles(v, clients[i], signed)
 			steps = append(steps,
-				plan.Reading(plan.Step{
+				plan.Step{
 					ID:    plan.StepRestartVIPManager,
 					Title: "restart vip-manager",
 					Host:  h,
@@ -162,8 +162,8 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 					},
 					Act:   step.RestartVIPManager(v, h),
 					Until: loaded,
-				}, fact.OtherHosts(pg.Hosts...)),
-				plan.Reading(plan.Step{
+				}.Reading(fact.OtherHosts(pg.Hosts...)),
+				plan.Step{
 					ID:    plan.StepWaitVIP,
 					Title: "wait for the VIP",
 					Host:  h,
@@ -171,7 +171,7 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 						step.VIPHealthy(h, cluster))),
 					Patience: plan.Settling,
 					Longer:   step.VIPTimeout,
-				}, fact.OtherHosts(pg.Hosts...)),
+				}.Reading(fact.OtherHosts(pg.Hosts...)),
 			)
 		}
 	}
@@ -224,12 +224,12 @@ func (p RotateAuthority) handshakeSteps(v view.View) []plan.Step {
 			continue
 		}
 		reaches := step.ClientCanConnect(plan.Refresh{Host: c.Host, File: c.Kind, At: c.From}, false)
-		steps = append(steps, plan.Reading(plan.Step{
+		steps = append(steps, plan.Step{
 			ID:    plan.StepCheckClientTLS,
 			Title: "test TLS with " + string(c.Kind),
 			Host:  c.Host,
 			Until: plan.All(step.NewCASigns, reaches.Holds),
-		}, fact.Handshakes))
+		}.Reading(fact.Handshakes))
 	}
 	return steps
 }

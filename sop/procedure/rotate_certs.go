@@ -93,7 +93,7 @@ func signingSafeguards(hosts []string) []plan.Safeguard {
 
 // installsSupplied reports whether a host gets certificates that the user has supplied, or has got them.
 func (p RotateCerts) installsSupplied(v view.View, h string) bool {
-	return step.HasSuppliedCerts(v, h) || slices.ContainsFunc(view.ManagedPairs(v, h), func(pair view.KeyPair) bool {
+	return step.HasSuppliedCerts(v, h) || slices.ContainsFunc(v.ManagedPairs(h), func(pair view.KeyPair) bool {
 		last := step.LastRenewal(pair, v)
 		return last.Replaces != "" && !last.At.Before(p.Since)
 	})
@@ -103,7 +103,7 @@ func (p RotateCerts) installsSupplied(v view.View, h string) bool {
 // connections to them fail.
 func HostsWithExpiredCerts(v view.View) []string {
 	return slices.DeleteFunc(guard.ReachableHostNames(v), func(name string) bool {
-		return !slices.ContainsFunc(view.ManagedPairs(v, name), func(p view.KeyPair) bool {
+		return !slices.ContainsFunc(v.ManagedPairs(name), func(p view.KeyPair) bool {
 			text, err := step.PEMContent(v, plan.PEMFile{Host: name, Path: p.Cert})
 			return err == nil && !v.Taken.Before(pki.NotAfter(text))
 		})
@@ -192,7 +192,7 @@ func (p RotateCerts) unrenewedWarnings(v view.View) []advice.Note {
 		}
 	}
 	for _, a := range plan.FoundClientFiles(v.Hosts...) {
-		if c, ok := plan.ClientTLSOf(view.HostOrZero(v, a.Host), a); ok && plan.UsesCluster(v, a) {
+		if c, ok := plan.ClientTLSOf(v.HostOrZero(a.Host), a); ok && plan.UsesCluster(v, a) {
 			name(a.Host, c.Cert)
 			if a.File == view.VIPConf && plan.IsMemberFile(v, plan.PEMFile{Host: a.Host, Path: c.Cert}) {
 				all = append(all, advice.NoteOn(a.Host, "vip-manager on %s uses %s and reads it only at its start; "+
@@ -209,7 +209,7 @@ func (p RotateCerts) unrenewedWarnings(v view.View) []advice.Note {
 		if _, member := v.At(h); member {
 			continue
 		}
-		if f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]; f.Exists {
+		if f := v.HostOrZero(h).Facts.Files[config.EnvPath]; f.Exists {
 			name(h, config.InfraCertPath)
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
@@ -58,7 +57,7 @@ func TestSuppliedCertificateLacksAName(t *testing.T) {
 
 			renew := procedure.RotateCerts{Since: time.Now()}
 			if c.isInstalled {
-				require.Contains(g.T, strings.Join(advice.NoteStrings(plan.FollowUpsOf(g.Must(renew).Plan)), "\n"), c.lost)
+				require.Contains(g.T, strings.Join(advice.NoteStrings(g.Must(renew).Plan.FollowUps()), "\n"), c.lost)
 			} else {
 				require.Contains(g.T, g.Refusal(g.Operator(), renew, safeguard.CertificateGiven).Found, c.lost)
 			}

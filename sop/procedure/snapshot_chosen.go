@@ -49,7 +49,7 @@ func (p Snapshot) fromChosen(v view.View) (plan.Plan, error) {
 }
 
 func (p Snapshot) fromStoppedMember(v view.View, h string) (plan.Plan, error) {
-	hv := view.HostOrZero(v, h)
+	hv := v.HostOrZero(h)
 	if hv.Log == nil {
 		database := view.BackendPath(v.Spec(h).DataDir)
 		hint := advice.Say("to save its database without the WAL: %s",

@@ -93,7 +93,7 @@ func missingDataConfirmed() plan.Safeguard {
 func moveBackHint(v view.View, names ...string) advice.Text {
 	for _, name := range names {
 		dir := v.Spec(name).DataDir
-		for _, a := range slices.Backward(view.HostOrZero(v, name).Facts.Dirs[dir].Aside) {
+		for _, a := range slices.Backward(v.HostOrZero(name).Facts.Dirs[dir].Aside) {
 			if a.Path != view.ReplayDir(v.Spec(name)) {
 				line := plan.CommandOnHost(v, name, shell.Sprintf("mv %s/member %s/", a.Path, dir))
 				move := advice.Command{Shell: line, Connects: true}

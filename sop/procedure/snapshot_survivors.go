@@ -149,7 +149,7 @@ func (p Snapshot) makeReplayDir(v view.View, from view.Survivor) plan.Step {
 func (p Snapshot) replay(v view.View, from view.Survivor) plan.Step {
 	h, spec, tail := from.Host, v.Spec(from.Host), datadir.TailOf(from.Log)
 	replay := host.ReplayLog{
-		Program: view.LayoutOn(v, spec.Name).Binary,
+		Program: v.LayoutOn(spec.Name).Binary,
 		DataDir: spec.DataDir,
 		Work:    view.ReplayDir(spec),
 		Segment: tail.Segment,

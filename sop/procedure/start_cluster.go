@@ -82,7 +82,7 @@ func (p StartCluster) returnPrimaries(pl *plan.Plan, v view.View, returns []reco
 	announceChoices(pl, v, slices.DeleteFunc(recovery.PausedScopes(v), isResumed))
 	return slices.Concat(
 		addPrecautions(pl, v, plan.TargetOf(p), returns),
-		step.ResumeScopes(v, view.StoredClusterID(v), view.Saved{}, resumed...),
+		step.ResumeScopes(v, v.StoredClusterID(), view.Saved{}, resumed...),
 	)
 }
 
@@ -95,7 +95,7 @@ func (p StartCluster) checkHasCluster(v view.View) error {
 			Hint:      advice.Say("finish it, which also starts the members: %s", advice.Run(advice.TargetRestore, file)),
 		}.Build()
 	}
-	if view.OwnClusterID(v) == 0 && len(view.PresentClusters(v)) > 1 {
+	if v.OwnClusterID() == 0 && len(view.PresentClusters(v)) > 1 {
 		return plan.RefusalSpec{
 			Safeguard: safeguard.OneCluster,
 			Found:     "the hosts have the data of several clusters, and this admin host has no record of the right one",
@@ -112,7 +112,7 @@ func (p StartCluster) checkHasCluster(v view.View) error {
 // membersToStart divides the members that do not answer. One that has exited with an error is tried again
 // only if the quorum needs it.
 func membersToStart(v view.View) (toStart []string, leftOut []view.MemberState) {
-	down := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Alive && s.IsExpected(v) })
+	down := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Alive && s.IsExpected(v) })
 	for _, s := range down {
 		if whyNotStartable(s) == "" {
 			toStart = append(toStart, s.Host)
@@ -151,14 +151,14 @@ func refuseStartWithoutQuorum(v view.View, leftOut []view.MemberState) error {
 	return plan.RefusalSpec{
 		Safeguard: safeguard.Votes,
 		Found:     found,
-		Needed:    fmt.Sprintf("%d voters that have their data, and reach each other", view.Quorum(view.ClusterSize(v))),
+		Needed:    fmt.Sprintf("%d voters that have their data, and reach each other", view.Quorum(v.ClusterSize())),
 		Hint: advice.Say("switch the hosts on, check their network and that their data disks are mounted, "+
 			"and run the same command again; for details: %s", advice.StatusAsRoot()),
 	}.Build()
 }
 
 func waitForQuorum(started []string) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:    plan.StepWaitCluster,
 		Title: "wait until the members have a leader",
 		Until: func(v view.View) error {
@@ -169,7 +169,7 @@ func waitForQuorum(started []string) plan.Step {
 		},
 		Patience: plan.Starting,
 		Etcd:     true,
-	}, fact.OtherHosts(started...))
+	}.Reading(fact.OtherHosts(started...))
 }
 
 // whyNoQuorumYet reports the exit of a member that the quorum needs, because no wait repairs that.
@@ -197,7 +197,7 @@ func wasEndedBySystemd(s view.MemberState) bool {
 
 func removeStopRecords(v view.View) (steps []plan.Step) {
 	for _, h := range view.HostsWithStopRecord(v) {
-		steps = append(steps, step.RemoveFile(plan.StepRecordStart, h, view.StopRecordPath(v, h), "remove the record of the stop"))
+		steps = append(steps, step.RemoveFile(plan.StepRecordStart, h, v.StopRecordPath(h), "remove the record of the stop"))
 	}
 	return step.InParallel(steps)
 }

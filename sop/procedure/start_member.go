@@ -79,7 +79,7 @@ func votersWithoutLeader(v view.View) (hosts []string) {
 // would vote for anyone, even for a member that lacks acknowledged writes.
 func stopMembersWithoutLog(v view.View, except []string) []plan.Stage {
 	var steps []plan.Step
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		hasLostLog := s.Data == view.DataMissing || s.Crash.Kind == view.CrashLostLog
 		isRunning := s.Unit.Runs() && s.IsExpected(v)
 		if hasLostLog && isRunning && !slices.Contains(except, s.Host) {
@@ -114,14 +114,14 @@ func enableUnitSteps(v view.View, h string) []plan.Step {
 // resetFailed also clears systemd's start limit, which refuses a start after a crash loop.
 func resetFailed(v view.View, h string) plan.Step {
 	return step.OnHost(plan.StepResetFailed, "reset the failed unit", h,
-		host.Systemctl{Verb: host.ResetFailed, Unit: view.UnitName(v, h)}, unitNotFailed(h))
+		host.Systemctl{Verb: host.ResetFailed, Unit: v.UnitName(h)}, unitNotFailed(h))
 }
 
 func unitNotFailed(h string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, h)
-		if err == nil && facts.Units[view.UnitName(v, h)].Active == "failed" {
-			return fmt.Errorf("%s on %s has failed", view.UnitName(v, h), h)
+		if err == nil && facts.Units[v.UnitName(h)].Active == "failed" {
+			return fmt.Errorf("%s on %s has failed", v.UnitName(h), h)
 		}
 		return err
 	}
@@ -131,7 +131,7 @@ func unitNotFailed(h string) plan.Condition {
 // on the host has crashed.
 func reloadForStart(v view.View, h string) []plan.Step {
 	facts, _ := view.HostFacts(v, h) // step.DaemonReload reports a host that was not inspected
-	if u := facts.Units[view.UnitName(v, h)]; u.Active == "failed" || u.Sub == "auto-restart" {
+	if u := facts.Units[v.UnitName(h)]; u.Active == "failed" || u.Sub == "auto-restart" {
 		return []plan.Step{step.DaemonReload(h), resetFailed(v, h)}
 	}
 	return []plan.Step{step.DaemonReload(h)}
@@ -142,7 +142,7 @@ func reloadForStart(v view.View, h string) []plan.Step {
 // for one.
 func awaitMembers(v view.View, names []string) plan.Stage {
 	const title = "wait for the members"
-	if !willHaveQuorum(v, names) || view.FirstAuthRejection(v) != nil {
+	if !willHaveQuorum(v, names) || v.FirstAuthRejection() != nil {
 		return stage(title)
 	}
 	var steps []plan.Step
@@ -151,9 +151,9 @@ func awaitMembers(v view.View, names []string) plan.Stage {
 		wait := step.WaitUntilAnswers(h, serves)
 		if !v.Linear && len(names) > 1 {
 			wait.Until = unlessOneExits(serves, names)
-			wait = plan.Reading(wait, fact.OtherHosts(names...))
+			wait = wait.Reading(fact.OtherHosts(names...))
 		} else {
-			wait = plan.Reading(wait, fact.OnlyUnit)
+			wait = wait.Reading(fact.OnlyUnit)
 		}
 		steps = append(steps, wait)
 	}
@@ -162,11 +162,11 @@ func awaitMembers(v view.View, names []string) plan.Stage {
 
 // willHaveQuorum reports whether the cluster has a quorum once the members on some hosts run.
 func willHaveQuorum(v view.View, started []string) bool {
-	voters := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	voters := v.MemberStatesWhere(func(s view.MemberState) bool {
 		willRun := s.Alive || slices.Contains(started, s.Host) || s.WaitsForQuorum()
 		return willRun && !s.Member.Learner && !health.IsDisconnected(v, s.Host)
 	})
-	return v.Linear || len(voters) >= view.Quorum(view.ClusterSize(v))
+	return v.Linear || len(voters) >= view.Quorum(v.ClusterSize())
 }
 
 func followsLeader(h string) plan.Condition {

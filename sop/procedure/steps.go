@@ -50,7 +50,7 @@ func deleteDir(id plan.StepID, h, dir, title string, needs ...plan.Safeguard) pl
 // linkNewWAL keeps the next playbook from starting a new member without a WAL that is elsewhere.
 func linkNewWAL(v view.View, h, wal, stamp string, needs ...plan.Safeguard) []plan.Step {
 	spec := v.Spec(h)
-	if spec.WALDir == "" || !view.HasInstaller(v) {
+	if spec.WALDir == "" || !v.HasInstaller() {
 		return nil
 	}
 	return []plan.Step{step.LinkWAL(h, spec.DataDir, wal, stamp, needs...)}

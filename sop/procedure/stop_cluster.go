@@ -40,7 +40,7 @@ func (p StopCluster) Asks(s *view.Scope) { s.ReadsLiveScopes = true }
 // Awaits implements Awaiter. A member that an interrupted run is stopping may be about to end the quorum.
 // During an election, the keys of Patroni cannot be read, and a plan would lack the pause.
 func (p StopCluster) Awaits(v view.View) error {
-	stopping := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "deactivating" })
+	stopping := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Unit.Active == "deactivating" })
 	if len(stopping) > 0 {
 		return errors.New("etcd is still stopping on " + view.JoinHosts(stopping))
 	}
@@ -55,7 +55,7 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 	if health.NeverCreated(v) {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
-	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Reachable && s.IsExpected(v) })
+	members := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Reachable && s.IsExpected(v) })
 	pl := plan.Plan{
 		NoCluster: true,
 		Needs:     p.safeguards(v),
@@ -99,9 +99,9 @@ func (p StopCluster) safeguards(v view.View) []plan.Safeguard {
 
 // hostsThatMayServe returns the hosts that a stop cannot do without. A dead minority is not among them.
 func hostsThatMayServe(v view.View) (names []string) {
-	away := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable && s.IsExpected(v) })
+	away := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Reachable && s.IsExpected(v) })
 	for _, s := range away {
-		if s.Alive || len(away) >= view.Quorum(view.ClusterSize(v)) {
+		if s.Alive || len(away) >= view.Quorum(v.ClusterSize()) {
 			names = append(names, s.Host)
 		}
 	}
@@ -131,7 +131,7 @@ func scopesAreKnown() plan.Safeguard {
 		Name: safeguard.PatroniPaused,
 		Show: show.Shell("etcdctl get --prefix --keys-only /"),
 		Holds: func(v view.View) error {
-			if _, read := view.LiveScopes(v); read {
+			if _, read := v.LiveScopes(); read {
 				return nil
 			}
 			return plan.RefusalSpec{Found: recovery.ErrKeysUnread.Error(), Needed: "access to all keys", Hint: statusHint()}.Build()
@@ -153,7 +153,7 @@ func pauseScopes(v view.View) (steps []plan.Step) {
 		return nil
 	}
 	seen := recovery.HasSeenPause()
-	return append(steps, plan.Reading(plan.Step{
+	return append(steps, plan.Step{
 		ID:    plan.StepWaitPatroni,
 		Title: "wait until every Patroni reports the pause",
 		Until: func(v view.View) error {
@@ -161,7 +161,7 @@ func pauseScopes(v view.View) (steps []plan.Step) {
 		},
 		Patience: plan.Settling,
 		Longer:   recovery.ReturnTimeOn(v, hosts...),
-	}, fact.OtherHosts(slices.Compact(slices.Sorted(slices.Values(hosts)))...)))
+	}.Reading(fact.OtherHosts(slices.Compact(slices.Sorted(slices.Values(hosts)))...)))
 }
 
 func recordStop(v view.View, members []view.MemberState) (steps []plan.Step) {
@@ -170,8 +170,8 @@ func recordStop(v view.View, members []view.MemberState) (steps []plan.Step) {
 			continue
 		}
 		record := host.WriteFile{
-			Path:    view.StopRecordPath(v, s.Host),
-			Content: view.StopRecord(view.StoredClusterID(v)),
+			Path:    v.StopRecordPath(s.Host),
+			Content: view.StopRecord(v.StoredClusterID()),
 			Owner:   "root",
 			Group:   "root",
 			Mode:    0o644,
@@ -216,7 +216,7 @@ func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 		}
 	}
 	adviseShutdown(pl, v)
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		if !s.Reachable {
 			announce(pl, v, advice.NoteOn(s.Host, "%s cannot be reached, so etcd is not stopped there", s.Host))
 		}

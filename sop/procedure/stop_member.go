@@ -105,7 +105,7 @@ func stopAndAwaitSilence(v view.View, h string) plan.Step {
 func noLongerAnswers(h string) plan.Condition {
 	return func(v view.View) error {
 		if view.MemberStateOn(v, h).Alive {
-			return fmt.Errorf("the member on %s still answers, although %s is stopped", h, view.UnitName(v, h))
+			return fmt.Errorf("the member on %s still answers, although %s is stopped", h, v.UnitName(h))
 		}
 		return nil
 	}

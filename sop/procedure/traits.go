@@ -62,4 +62,4 @@ func SubjectsOf(p plan.Procedure) []string {
 func inEveryView(view.View) bool { return true }
 
 // inEndpointLists reports whether clients should list a member that was looked up.
-func inEndpointLists(m view.Member, found bool) bool { return found && !view.IsJoining(m) }
+func inEndpointLists(m view.Member, found bool) bool { return found && !m.IsJoining() }

@@ -170,7 +170,7 @@ func (p Upgrade) manualRollback(v view.View, hint advice.Text) advice.Text {
 	for _, h := range guard.ReachableHostNames(v) {
 		if p.Down && !v.LookAt(h).Answers() && stagedVersionIs(h, p.Version)(v) == nil {
 			line := shell.Sprintf("install -m 0755 %s %s && systemctl restart %s",
-				stagedPath(v, h, p.Version), view.LayoutOn(v, h).Binary, view.UnitName(v, h))
+				stagedPath(v, h, p.Version), v.LayoutOn(h).Binary, v.UnitName(h))
 			return advice.Say("on "+h).Add(": %s", advice.RunOnHost(h, line))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 func installedVersionIs(name, version string) plan.Condition {
 	return guard.OnHost(name, func(v view.View, facts host.Facts) error {
 		if b := facts.Etcd; b.Version != version {
-			return wrongVersion(name, view.LayoutOn(v, name).Binary, b.Version, b.Problem)
+			return wrongVersion(name, v.LayoutOn(name).Binary, b.Version, b.Problem)
 		}
 		return nil
 	})

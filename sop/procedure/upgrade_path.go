@@ -129,7 +129,7 @@ func (p Upgrade) checkUpgradePath(v view.View, to version.Version) error {
 
 // checkPatchLevels refuses a minor upgrade while a voter runs a patch release that is too old for it.
 func checkPatchLevels(v view.View, to, high version.Version) error {
-	for _, m := range view.MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		if m.Learner || !v.Alive(m) {
 			continue
 		}

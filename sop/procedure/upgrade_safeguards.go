@@ -47,7 +47,7 @@ func (p Upgrade) safeguards(v view.View, to version.Version) []plan.Safeguard {
 func (p Upgrade) memberSafeguards(v view.View, m view.Member, to version.Version) []plan.Safeguard {
 	h := v.HostOf(m)
 	needs := []plan.Safeguard{isAvailable(p.Version, h), quotaAfterRestart(h)}
-	if version.Etcd(view.ReleaseOf(v, m)).MinorsUpTo(to) == 1 {
+	if version.Etcd(v.ReleaseOf(m)).MinorsUpTo(to) == 1 {
 		needs = append(needs, optionsKnown(h, to.Line()), settingsKnown(h, to.Line()))
 	}
 	needs = append(needs, installedVersionStarts(p.Version, h))
@@ -153,7 +153,7 @@ func authSeemsEnabled(v view.View) bool {
 // The configuration may have changed since the last start.
 func quotaAfterRestart(name string) plan.Safeguard {
 	return plan.Check(safeguard.QuotaAfterRestart, func(v view.View) error {
-		conf := view.LayoutOn(v, name).Conf
+		conf := v.LayoutOn(name).Conf
 		if quota, size := guard.QuotaOf(v, name), v.LookAt(name).DBSize; quota > 0 && size > quota {
 			return plan.RefusalSpec{
 				Host: name,
@@ -173,7 +173,7 @@ func quotaAfterRestart(name string) plan.Safeguard {
 func optionsKnown(name, minor string) plan.Safeguard {
 	const hint = "remove these options from the unit; etcd does not start with them"
 	return plan.Check(safeguard.OptionsKnown, func(v view.View) error {
-		options := slices.Sorted(maps.Keys(settings.Flags(view.SettingsReaderOn(v, name).Start().Args)))
+		options := slices.Sorted(maps.Keys(settings.Flags(v.SettingsReaderOn(name).Start().Args)))
 		return refuseRemovedSettings(name, minor, "the unit has options", options, advice.Say(hint))
 	})
 }
@@ -184,11 +184,11 @@ func settingsKnown(name, minor string) plan.Safeguard {
 	hint := advice.Say("remove the settings or use their replacements, which the running etcd also supports, "+
 		"then run: %s", advice.Restart())
 	return plan.Waivable(plan.Check(safeguard.SettingsKnown, func(v view.View) error {
-		conf := view.LayoutOn(v, name).Conf
+		conf := v.LayoutOn(name).Conf
 		if err := view.CheckReadableOn(v, name, conf); err != nil {
 			return err
 		}
-		effective, _ := view.SettingsOn(v, name) // settings-readable reports the error
+		effective, _ := v.SettingsOn(name) // settings-readable reports the error
 		var inFile, inUnit []string
 		for _, key := range effective.Values.Names() {
 			if key == "proxy" && effective.Values[key] == "off" { // kubespray writes it, and nothing changes without it
@@ -239,7 +239,7 @@ func refuseRemovedSettings(name, minor, what string, keys []string, hint advice.
 // The engine makes the full trial start when it is the member's turn.
 func installedVersionStarts(version, name string) plan.Safeguard {
 	return plan.Check(safeguard.TakesConfiguration, func(v view.View) error {
-		trials := view.HostOrZero(v, name).Facts.Trials
+		trials := v.HostOrZero(name).Facts.Trials
 		if len(trials) == 0 || trials[0].Status == host.TrialDenied { // settings-readable reports that
 			return nil
 		}

@@ -30,21 +30,21 @@ func (p Upgrade) copyBinary(v view.View, h string) plan.Step {
 
 // stagedPath returns where a host keeps a version of etcd, next to the installed one.
 func stagedPath(v view.View, h, version string) string {
-	return view.VersionedPath(view.LayoutOn(v, h).Binary, version)
+	return view.VersionedPath(v.LayoutOn(h).Binary, version)
 }
 
 func (p Upgrade) backUpBinary(v view.View, h string) []plan.Step {
-	old := view.HostOrZero(v, h).Facts.Etcd.Version
+	old := v.HostOrZero(h).Facts.Etcd.Version
 	if old == "" || old == p.Version {
 		return nil
 	}
-	backUp := host.CopyProgram{From: view.LayoutOn(v, h).Binary, Path: stagedPath(v, h, old)}
+	backUp := host.CopyProgram{From: v.LayoutOn(h).Binary, Path: stagedPath(v, h, old)}
 	return []plan.Step{step.OnHost(plan.StepBackUpRelease, "back up etcd "+old, h,
 		backUp, plan.AnyOf(installedVersionIs(h, p.Version), stagedVersionIs(h, old)))}
 }
 
 func (p Upgrade) installBinary(v view.View, h string) plan.Step {
-	putInPlace := host.CopyProgram{From: stagedPath(v, h, p.Version), Path: view.LayoutOn(v, h).Binary}
+	putInPlace := host.CopyProgram{From: stagedPath(v, h, p.Version), Path: v.LayoutOn(h).Binary}
 	s := step.OnHost(plan.StepInstallRelease, "put etcd "+p.Version+" in place", h,
 		putInPlace, installedVersionIs(h, p.Version), isAvailable(p.Version, h))
 	if p.usesPackage(v, h) {

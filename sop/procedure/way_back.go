@@ -170,7 +170,7 @@ func wayBackFromTeardown(p plan.Procedure, remaining plan.Plan, v view.View) Way
 	_, restores := plan.ProcedureAs[Restore](p)
 	hosts := guard.ReachableHostNames(v)
 	isTouched := func(h string) bool {
-		hasConf := view.HostOrZero(v, h).Facts.Files[view.LayoutOn(v, h).Conf].Exists
+		hasConf := v.HostOrZero(h).Facts.Files[v.LayoutOn(h).Conf].Exists
 		return !hasConf || !hasClusterData(v, h)
 	}
 	isIntact := remaining.Consent != nil && len(hosts) > 0 && !slices.ContainsFunc(hosts, isTouched)

@@ -218,7 +218,7 @@ func loginIsUnused(isAffected func(a *view.AuthState, user string) bool) func(*e
 				return isAffected(auth, user)
 			})
 			for _, name := range plan.PostgresHosts(v) {
-				if affectsAUser && !view.HostOrZero(v, name).Reachable() {
+				if affectsAUser && !v.HostOrZero(name).Reachable() {
 					refusals = append(refusals, plan.RefusalSpec{
 						Host:   name,
 						Found:  "the host cannot be reached, so it is not known as whom its Patroni logs in",
@@ -228,7 +228,7 @@ func loginIsUnused(isAffected func(a *view.AuthState, user string) bool) func(*e
 				}
 			}
 			for _, login := range plan.ClientLogins(v) {
-				if isAffected(auth, login.User) && view.RunsClient(view.HostOrZero(v, login.Host), login.Client) {
+				if isAffected(auth, login.User) && v.HostOrZero(login.Host).RunsClient(login.Client) {
 					refusals = append(refusals, plan.RefusalSpec{
 						Host:   login.Host,
 						Found:  fmt.Sprintf("the client with the file %s runs, and logs in as %s", login.Path, login.User),

@@ -23,7 +23,7 @@ func (p *part) stopsMember(v view.View) bool {
 	if !stop.isOptional || stop.isBegun() {
 		return true
 	}
-	return view.IsMemberHost(v, stop.host) && !p.e.isInOutage(v)
+	return v.IsMemberHost(stop.host) && !p.e.isInOutage(v)
 }
 
 func (p *part) planBlock(v view.View) (plan.Plan, error) {
@@ -78,7 +78,7 @@ func (p *part) stopSteps(ofStopMember plan.Plan) (steps []plan.Step) {
 		s.Needs = slices.Concat(p.e.requiredBefore(stop), s.Needs)
 		if s.ID == plan.StepStop {
 			begin := func(ctx context.Context, v view.View) error { return p.e.begin(ctx, stop, v) }
-			s = plan.Tracked(s, plan.Tracker{Begin: begin})
+			s = s.Tracked(plan.Tracker{Begin: begin})
 		}
 		steps = append(steps, s)
 	}
@@ -97,14 +97,14 @@ func (p *part) stepInBlock(s *Step) plan.Step {
 	if s.kind == waitStep {
 		planned.Also = []string{stop.host}
 	}
-	tracker := plan.TrackerOf(planned)
+	tracker := planned.Tracker()
 	if begin := tracker.Begin; begin != nil {
 		tracker.Begin = func(ctx context.Context, v view.View) error {
 			stop.progress.State = statedir.StepBegun // the member may have been stopped before
 			return begin(ctx, v)
 		}
 	}
-	return plan.Tracked(planned, tracker)
+	return planned.Tracked(tracker)
 }
 
 // soak gives the clients time to return to a member, before the next one is stopped.

@@ -120,8 +120,8 @@ func checkInstances(v view.View, name string, isRight func(activity.State) bool)
 	if _, err := view.HostFacts(v, name); err != nil {
 		return err
 	}
-	for _, instance := range view.PatroniInstances(h) {
-		if state := view.InstanceState(v, h, instance); !isRight(state) {
+	for _, instance := range h.PatroniInstances() {
+		if state := v.InstanceState(h, instance); !isRight(state) {
 			return fmt.Errorf("the instance of %s on %s is %s", cmp.Or(instance.Scope, "PostgreSQL"), name, state.Describe())
 		}
 	}

@@ -123,7 +123,7 @@ func checkHosts(list *Runbook, v view.View) error {
 		case slices.Contains(named, name):
 		case !isInInventory(v, name):
 			mistake = list.mistakeAt(line, "%s", unknownHost(v, name))
-		case needsMember && !view.IsMemberHost(v, name):
+		case needsMember && !v.IsMemberHost(name):
 			mistake = list.mistakeAt(line, "%s has no member that WhileStopped could stop", name)
 		}
 		if mistake != nil && !slices.Contains(mistakes, mistake) {

@@ -54,7 +54,7 @@ func (e *execution) isOwn(m marker) bool {
 // unless it is meant to repair them.
 func canReadMarker(v view.View) bool {
 	isCorrupt := func(alarm view.Alarm) bool { return alarm.Kind == "CORRUPT" }
-	return v.Linear && !slices.ContainsFunc(view.ActiveAlarms(v), isCorrupt) && view.FirstAuthRejection(v) == nil
+	return v.Linear && !slices.ContainsFunc(view.ActiveAlarms(v), isCorrupt) && v.FirstAuthRejection() == nil
 }
 
 // hasLostMarker reports whether somebody has deleted the marker of the record.
@@ -100,7 +100,7 @@ func (e *execution) unmark(ctx context.Context) error {
 		return nil
 	}
 	err := e.changeMarker(context.WithoutCancel(ctx), e.site.LastObservation(), clientv3.OpDelete(e.markerKey()))
-	if err != nil && view.OwnClusterID(e.site.LastObservation()) != 0 {
+	if err != nil && e.site.LastObservation().OwnClusterID() != 0 {
 		return e.parts.Warn(fmt.Sprintf("the key %s was not deleted, so other admin hosts will take this run for "+
 			"unfinished, and ask for -resume=start-over: %v", e.markerKey(), err))
 	}

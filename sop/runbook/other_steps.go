@@ -142,7 +142,7 @@ func (r *Runbook) WaitFor(c Check) *Step {
 			if e.isRehearsal && c.Prefix != "" {
 				return nil
 			}
-			if name := c.observedHost(); name != "" && view.HostOrZero(v, name).Taken.Before(e.changedAt) {
+			if name := c.observedHost(); name != "" && v.HostOrZero(name).Taken.Before(e.changedAt) {
 				return fmt.Errorf("%s has not been inspected since the last step", name)
 			}
 			return e.evaluate(c, v)

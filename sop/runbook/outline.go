@@ -131,7 +131,7 @@ func (e *execution) addPart(pl *plan.Plan, p *part, v view.View) {
 			pl.Stages = append(pl.Stages, planned.Stages...)
 			isLeftOut := func(need plan.Safeguard) bool { return need.Name != safeguard.SharedHost }
 			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(planned.Needs, isLeftOut))
-			plan.Warn(pl, v, plan.NotesOf(planned)...)
+			plan.Warn(pl, v, planned.Notes()...)
 			return
 		}
 	}
@@ -183,7 +183,7 @@ func (e *execution) addConsent(pl *plan.Plan, v view.View) {
 	if len(lines) == 0 {
 		return
 	}
-	code := view.ID(view.OwnClusterID(v))
+	code := view.ID(v.OwnClusterID())
 	consent := plan.Consent{Verb: "delete", Code: code, Shown: []string{"inventory: " + v.Inventory.Path, "cluster ID: " + code}}
 	if pl.Consent != nil {
 		consent = *pl.Consent

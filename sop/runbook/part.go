@@ -74,7 +74,7 @@ func (p *part) String() string { return p.e.String() }
 func (p *part) Subjects() (hosts []string) {
 	v := p.e.site.LastObservation() // a built-in procedure may have changed the inventory
 	for _, s := range p.steps {
-		if s.host != "" && !view.IsMemberHost(v, s.host) && !v.Wanted.IsClient(s.host) {
+		if s.host != "" && !v.IsMemberHost(s.host) && !v.Wanted.IsClient(s.host) {
 			hosts = textfmt.AppendNew(hosts, s.host)
 		}
 	}
@@ -206,5 +206,5 @@ func (p *part) planStep(s *Step) plan.Step {
 		tracker = plan.Tracker{Begin: tracker.Begin, Timeout: e.rebootTimeout(s)}
 	}
 	planned.Act = s.action(e)
-	return plan.Tracked(planned, tracker)
+	return planned.Tracked(tracker)
 }

@@ -59,7 +59,7 @@ func (e *execution) readRecord(ctx context.Context, v view.View) (err error) {
 
 // canBeStarted is false if the member was removed, or its host is down. Neither may keep a run from being given up.
 func canBeStarted(v view.View, name string) bool {
-	return view.IsMemberHost(v, name) && view.HostOrZero(v, name).Reachable()
+	return v.IsMemberHost(name) && v.HostOrZero(name).Reachable()
 }
 
 func (e *execution) isSameRun(v view.View) bool {
@@ -76,7 +76,7 @@ func (e *execution) isSameCluster(v view.View) bool {
 }
 
 func clusterOf(v view.View) string {
-	if id := view.OwnClusterID(v); id != 0 {
+	if id := v.OwnClusterID(); id != 0 {
 		return view.ID(id)
 	}
 	return ""
@@ -133,7 +133,7 @@ func (e *execution) commandLine() string {
 	for _, name := range slices.Sorted(maps.Keys(e.call.Options)) {
 		words = append(words, "-"+name+"="+e.call.Options[name])
 	}
-	return view.CallerOf(e.first).Prefix + command.Quoted(words...)
+	return e.first.Caller().Prefix + command.Quoted(words...)
 }
 
 // resume gives the steps their progress from the record.
@@ -262,7 +262,7 @@ func (e *execution) begin(ctx context.Context, s *Step, v view.View) error {
 	before := s.progress
 	s.progress = statedir.StepProgress{State: statedir.StepBegun, Began: e.site.Now()}
 	if s.kind == rebootStep {
-		s.progress.BootID = view.HostOrZero(v, s.host).Facts.BootID
+		s.progress.BootID = v.HostOrZero(s.host).Facts.BootID
 	}
 	e.noteChange()
 	if err := e.save(); err != nil {

@@ -51,7 +51,7 @@ func FoundAddressChanges(v View) (all []AddressChange) {
 }
 
 // AddressChanges returns the changes that are found now, and the recorded ones that no run has completed.
-func AddressChanges(v View) []AddressChange {
+func (v View) AddressChanges() []AddressChange {
 	return slices.DeleteFunc(KnownAddressChanges(v), func(c AddressChange) bool { return !c.Completed.IsZero() })
 }
 
@@ -59,7 +59,7 @@ func AddressChanges(v View) []AddressChange {
 func KnownAddressChanges(v View) []AddressChange {
 	all := FoundAddressChanges(v)
 	for _, c := range v.Admin.RecordedAddresses {
-		if isInInventory(v, c.Host) && !HasAddress(v, c.Host, c.Old) && !slices.Contains(all, c) {
+		if isInInventory(v, c.Host) && !v.HasAddress(c.Host, c.Old) && !slices.Contains(all, c) {
 			all = append(all, c)
 		}
 	}
@@ -80,12 +80,12 @@ func CurrentHost(v View, address string) string {
 }
 
 // HostOfStoredURL is View.HostOf for a peer URL that may be older than a change of addresses.
-func HostOfStoredURL(v View, peerURL string) string {
+func (v View) HostOfStoredURL(peerURL string) string {
 	return CurrentHost(v, v.HostOf(Member{PeerURLs: []string{peerURL}}))
 }
 
 // HasLeftPeerAddress reports whether the other members look for a host at an address that it no longer has.
-func HasLeftPeerAddress(v View, name string) bool { return oldPeerAddress(v, name) != "" }
+func (v View) HasLeftPeerAddress(name string) bool { return oldPeerAddress(v, name) != "" }
 
 // oldPeerAddress returns that address, or "".
 func oldPeerAddress(v View, name string) string {
@@ -126,7 +126,7 @@ func storedPeerURLsOn(v View, name string) []string {
 // memberKeptOn returns the listed member that answers on a host or has its data there, or the zero value.
 func memberKeptOn(v View, name string) Member {
 	id := ownDataOn(v, name).Member
-	if l := v.LookAt(name); IsOwnAnswer(v, l) {
+	if l := v.LookAt(name); v.IsOwnAnswer(l) {
 		id = l.MemberID
 	}
 	m, _ := v.ByID(id)
@@ -135,8 +135,8 @@ func memberKeptOn(v View, name string) Member {
 
 // ownDataOn returns whose data a host has. It is zero for data of another cluster.
 func ownDataOn(v View, name string) Identity {
-	who, err := Identify(WALHead(HostOrZero(v, name).Facts, v.Spec(name)))
-	if err != nil || cmp.Or(OwnClusterID(v), who.Cluster) != who.Cluster {
+	who, err := Identify(WALHead(v.HostOrZero(name).Facts, v.Spec(name)))
+	if err != nil || cmp.Or(v.OwnClusterID(), who.Cluster) != who.Cluster {
 		return Identity{}
 	}
 	return who
@@ -158,8 +158,8 @@ func changedListener(v View, h inventory.Host, oldPeer string) (AddressChange, b
 	if !lacksAll(v, h.Name, urls) {
 		return AddressChange{}, false
 	}
-	for _, address := range []string{HostOfURL(v.ClientURL(h.Name)), HostOrZero(v, h.Name).Listen, h.IP, h.Addr} {
-		if HasAddress(v, h.Name, address) {
+	for _, address := range []string{HostOfURL(v.ClientURL(h.Name)), v.HostOrZero(h.Name).Listen, h.IP, h.Addr} {
+		if v.HasAddress(h.Name, address) {
 			return AddressChange{Host: h.Name, Old: HostOfURL(urls[0]), New: address}, true
 		}
 	}
@@ -171,7 +171,7 @@ func configuredURLs(v View, name, key string) []string {
 }
 
 // AdvertisesLostAddress reports whether the peer URL in a host's configuration has an address that the host lacks.
-func AdvertisesLostAddress(v View, name string) bool {
+func (v View) AdvertisesLostAddress(name string) bool {
 	return lacksAll(v, name, configuredURLs(v, name, "initial-advertise-peer-urls"))
 }
 
@@ -182,7 +182,7 @@ func lacksAll(v View, name string, urls []string) bool {
 // LacksAddress reports whether no interface of a host has the IP address in a URL. A host's facts leave
 // out loopback and link-local addresses.
 func LacksAddress(v View, name, url string) bool {
-	own := HostOrZero(v, name).Facts.Addrs
+	own := v.HostOrZero(name).Facts.Addrs
 	ip, err := netip.ParseAddr(HostOfURL(url))
 	isListable := err == nil && ip.IsGlobalUnicast() && ip.Zone() == ""
 	isSame := func(address string) bool { // an IPv6 address has several spellings
@@ -210,14 +210,14 @@ func atNewAddresses(urls []string, changes []AddressChange) (all []string) {
 }
 
 // AddressChangesOn returns the AddressChanges of some hosts.
-func AddressChangesOn(v View, names ...string) []AddressChange {
-	return slices.DeleteFunc(AddressChanges(v), func(c AddressChange) bool { return !slices.Contains(names, c.Host) })
+func (v View) AddressChangesOn(names ...string) []AddressChange {
+	return slices.DeleteFunc(v.AddressChanges(), func(c AddressChange) bool { return !slices.Contains(names, c.Host) })
 }
 
 // RenumberedSettings returns new values for those of a host's settings whose URLs have its old address.
 func RenumberedSettings(v View, name string, values settings.Values) settings.Values {
 	changed := settings.Values{}
-	changes := AddressChangesOn(v, name)
+	changes := v.AddressChangesOn(name)
 	if len(changes) == 0 {
 		return changed
 	}
@@ -235,7 +235,7 @@ func RenumberedSettings(v View, name string, values settings.Values) settings.Va
 
 // WithNewAddresses returns v with the member list that a serving cluster has once its members are repaired.
 func WithNewAddresses(v View) View {
-	changes := AddressChanges(v)
+	changes := v.AddressChanges()
 	if !v.Linear || len(changes) == 0 {
 		return v
 	}
@@ -258,12 +258,12 @@ func WithFutureMembers(v View, members []Member) View {
 }
 
 // IsForOldAddress reports whether a certificate was issued for an address that a host has left.
-func IsForOldAddress(v View, name string, cert []byte) bool {
-	return slices.ContainsFunc(AddressChangesOn(v, name), func(c AddressChange) bool { return pki.IssuedTo(cert, c.Old) })
+func (v View) IsForOldAddress(name string, cert []byte) bool {
+	return slices.ContainsFunc(v.AddressChangesOn(name), func(c AddressChange) bool { return pki.IssuedTo(cert, c.Old) })
 }
 
 // OldClientURLs returns the URLs that clients had for the hosts of some changes.
-func OldClientURLs(v View, changes []AddressChange) (urls []string) {
+func (v View) OldClientURLs(changes []AddressChange) (urls []string) {
 	for _, c := range changes {
 		urls = append(urls, AtAddress(v.ClientURL(c.Host), c.Old))
 	}
@@ -271,9 +271,9 @@ func OldClientURLs(v View, changes []AddressChange) (urls []string) {
 }
 
 // VacatedAddresses returns the found changes whose old address no member's host has now.
-func VacatedAddresses(v View) []AddressChange {
+func (v View) VacatedAddresses() []AddressChange {
 	return slices.DeleteFunc(FoundAddressChanges(v), func(c AddressChange) bool {
-		return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return HasAddress(v, h.Name, c.Old) })
+		return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return v.HasAddress(h.Name, c.Old) })
 	})
 }
 
@@ -309,11 +309,11 @@ func DescribeAddressChanges(changes []AddressChange) string {
 // SeemsRenumbered is a guess for a user who can read neither the data nor the configuration of a member. Its
 // host's etcdctl.sh lists as many endpoints as there are members, and none has an address of that host.
 func SeemsRenumbered(v View, s MemberState) bool {
-	isHidden := CheckReadableOn(v, s.Host, LayoutOn(v, s.Host).Conf) != nil && s.Data == DataUnknown
+	isHidden := CheckReadableOn(v, s.Host, v.LayoutOn(s.Host).Conf) != nil && s.Data == DataUnknown
 	if !isHidden || s.Unit.Enabled != "enabled" {
 		return false
 	}
-	endpoints := clientEnvIn(HostOrZero(v, s.Host).Facts).Endpoints
+	endpoints := clientEnvIn(v.HostOrZero(s.Host).Facts).Endpoints
 	isListed := config.MeetsCluster(endpoints, []string{v.ClientURL(s.Host)})
 	return len(endpoints) == len(v.Wanted.Hosts) && !isListed && lacksAll(v, s.Host, endpoints)
 }

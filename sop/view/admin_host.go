@@ -267,6 +267,6 @@ type OwnFiles struct {
 }
 
 // HasInstallSource reports whether the inventory says where etcd comes from.
-func HasInstallSource(v View) bool {
+func (v View) HasInstallSource() bool {
 	return v.Wanted.BinaryFrom != "" || v.Wanted.PackageSet || v.Wanted.PackageVersion != ""
 }

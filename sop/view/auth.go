@@ -33,7 +33,7 @@ type AuthStatus struct {
 
 // AuthEnabled reports whether authentication is enabled. Without a quorum that may not be
 // known.
-func AuthEnabled(v View) (on, known bool) {
+func (v View) AuthEnabled() (on, known bool) {
 	if a := ReportedAuth(v); a != nil {
 		return a.On, true
 	}
@@ -51,7 +51,7 @@ type LostAuth struct {
 }
 
 // RootPassword is root's password, or "" if it is not known.
-func RootPassword(v View) string {
+func (v View) RootPassword() string {
 	if v.Admin.User == RootName && v.Admin.Password != "" {
 		return v.Admin.Password
 	}

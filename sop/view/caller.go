@@ -5,8 +5,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 )
 
-// CallerOf says for whose shell the commands in warnings and errors are written.
-func CallerOf(v View) advice.Caller { return v.caller }
+// Caller says for whose shell the commands in warnings and errors are written.
+func (v View) Caller() advice.Caller { return v.caller }
 
 // WithCaller returns v with another result of CallerOf.
 func WithCaller(v View, c advice.Caller) View {

@@ -49,8 +49,8 @@ func ConfiguredPairs(v View, h string) []KeyPair {
 	values := in.Next.Values
 	if r := v.Admin.Restoring; r != nil && !r.Done && r.Settings[h] != nil { // the configuration may be set aside
 		values = r.Settings[h]
-	} else if IsRebuilt(v, h) {
-		values = DiscoveryOn(v, h).Values
+	} else if v.IsRebuilt(h) {
+		values = v.DiscoveryOn(h).Values
 	}
 	pairs := []KeyPair{{h, ServerRole, in.Cert, in.Key}}
 	for _, role := range SeparateRoles {
@@ -67,10 +67,10 @@ func ConfiguredPairs(v View, h string) []KeyPair {
 // gets those that its siblings have from the cluster's CA.
 func PlannedPairs(v View, h string) []KeyPair {
 	pairs := ConfiguredPairs(v, h)
-	if len(pairs) == 1 && (!HasOwnTLSFiles(v, h) || InstallationOn(v, h).Next.Values["cert-file"] == "") {
+	if len(pairs) == 1 && (!v.HasOwnTLSFiles(h) || InstallationOn(v, h).Next.Values["cert-file"] == "") {
 		for _, sibling := range certSiblings(v, h) {
 			own := func(file string) string {
-				return append(CertOwner(v, sibling).Translate(file, CertOwner(v, h)), file)[0]
+				return append(v.CertOwner(sibling).Translate(file, v.CertOwner(h)), file)[0]
 			}
 			for _, p := range ConfiguredPairs(v, sibling) {
 				if !slices.ContainsFunc(pairs, func(o KeyPair) bool { return o.Role == p.Role }) && pki.SignedBy(p.CertOnHost(v), v.Admin.CACert) {
@@ -84,7 +84,7 @@ func PlannedPairs(v View, h string) []KeyPair {
 
 // ManagedPairs returns the pairs that etcdrill issues for a host. It omits separate pairs from
 // another CA.
-func ManagedPairs(v View, h string) []KeyPair {
+func (v View) ManagedPairs(h string) []KeyPair {
 	return slices.DeleteFunc(PlannedPairs(v, h), func(p KeyPair) bool {
 		return p.Role != ServerRole && !slices.ContainsFunc(append(p.Siblings(v), p), func(o KeyPair) bool { return pki.SignedBy(o.CertOnHost(v), v.Admin.CACert) })
 	})
@@ -92,18 +92,18 @@ func ManagedPairs(v View, h string) []KeyPair {
 
 // HasOwnTLSFiles reports whether the TLS files on a host are those of its member, and not
 // what an earlier member has left there.
-func HasOwnTLSFiles(v View, h string) bool {
+func (v View) HasOwnTLSFiles(h string) bool {
 	m, _ := v.At(h)
-	return m.Started() || v.Recovering || IsRebuilt(v, h)
+	return m.Started() || v.Recovering || v.IsRebuilt(h)
 }
 
 // IsRebuilt reports whether the run creates a cluster, and a host has the files of a former member.
-func IsRebuilt(v View, h string) bool { return v.Founding && HasFormerMember(v, h) }
+func (v View) IsRebuilt(h string) bool { return v.Founding && v.HasFormerMember(h) }
 
 // certSiblings returns the hosts whose TLS files are the model for those of h.
 func certSiblings(v View, h string) (hosts []string) {
 	for _, other := range v.Wanted.Hosts {
-		if other.Name != h && HasOwnTLSFiles(v, other.Name) {
+		if other.Name != h && v.HasOwnTLSFiles(other.Name) {
 			hosts = append(hosts, other.Name)
 		}
 	}
@@ -111,8 +111,8 @@ func certSiblings(v View, h string) (hosts []string) {
 }
 
 // CertOwner returns the names and addresses that identify the member on a host in a certificate.
-func CertOwner(v View, h string) certs.Owner {
-	return certs.Owner{Member: v.MemberName(h), Hostname: HostOrZero(v, h).Facts.System.Hostname, InventoryName: h,
+func (v View) CertOwner(h string) certs.Owner {
+	return certs.Owner{Member: v.MemberName(h), Hostname: v.HostOrZero(h).Facts.System.Hostname, InventoryName: h,
 		PeerAddress: HostOfURL(v.PeerURL(h)), ClientAddress: HostOfURL(v.ClientURL(h))}
 }
 
@@ -134,7 +134,7 @@ func (p KeyPair) FileName(v View) string {
 }
 
 // CertOnHost returns the content of the certificate file.
-func (p KeyPair) CertOnHost(v View) []byte { return HostOrZero(v, p.Host).Facts.Files[p.Cert].Content }
+func (p KeyPair) CertOnHost(v View) []byte { return v.HostOrZero(p.Host).Facts.Files[p.Cert].Content }
 
 // StoredCert returns the certificate in files/pki, if its key is there too.
 func (p KeyPair) StoredCert(v View) []byte { return v.Admin.Issued[p.FileName(v)] }
@@ -174,7 +174,7 @@ func (p KeyPair) CheckCert(v View, cert, ca []byte, left time.Duration) error {
 
 // CheckFiles says why etcd cannot load the pair. A key that was not read is assumed to match.
 func (p KeyPair) CheckFiles(v View) error {
-	facts := HostOrZero(v, p.Host).Facts
+	facts := v.HostOrZero(p.Host).Facts
 	if err := CheckReadableIn(p.Host, facts, p.Cert); err != nil {
 		return err
 	}
@@ -194,10 +194,10 @@ func (p KeyPair) CheckFiles(v View) error {
 // checkAccepted says why peers or clients reject the pair. It returns nil if they accept it, or if
 // the files cannot be read from here.
 func (p KeyPair) checkAccepted(v View) error {
-	if f, asked := HostOrZero(v, p.Host).Facts.Files[p.Cert]; !asked || f.Problem != "" {
+	if f, asked := v.HostOrZero(p.Host).Facts.Files[p.Cert]; !asked || f.Problem != "" {
 		return nil
 	}
-	if err := p.CheckFiles(v); err != nil || !IsOwnCAInUse(v) {
+	if err := p.CheckFiles(v); err != nil || !v.IsOwnCAInUse() {
 		return err
 	}
 	if err := p.CheckCert(v, p.CertOnHost(v), v.Admin.CACert, 0); err != nil {
@@ -208,8 +208,8 @@ func (p KeyPair) checkAccepted(v View) error {
 
 // CertProblem returns the first problem of the pairs that the member on a host uses.
 func CertProblem(v View, name string) (err error) {
-	if v.usesTLSFile(name, LayoutOn(v, name).Cert) {
-		for _, p := range ManagedPairs(v, name) {
+	if v.usesTLSFile(name, v.LayoutOn(name).Cert) {
+		for _, p := range v.ManagedPairs(name) {
 			err = cmp.Or(err, p.checkAccepted(v))
 		}
 	}

@@ -19,7 +19,7 @@ var (
 )
 
 // TrustsCA reports whether a CA file has the signing CA of files/pki, or a CA above it.
-func TrustsCA(v View, file []byte) bool {
+func (v View) TrustsCA(file []byte) bool {
 	trusted := certs.All(file)
 	return slices.ContainsFunc(certs.Lineage(v.Admin.Signer, v.Admin.CACert), func(ca *x509.Certificate) bool {
 		return slices.ContainsFunc(trusted, ca.Equal)
@@ -28,9 +28,9 @@ func TrustsCA(v View, file []byte) bool {
 
 // TrustProblem says why the member on a host rejects the certificates of the others.
 func TrustProblem(v View, name string) error {
-	path := LayoutOn(v, name).CA
-	ca, asked := HostOrZero(v, name).Facts.Files[path]
-	if !v.usesTLSFile(name, path) || !asked || ca.Problem != "" || !IsOwnCAInUse(v) || TrustsCA(v, ca.Content) {
+	path := v.LayoutOn(name).CA
+	ca, asked := v.HostOrZero(name).Facts.Files[path]
+	if !v.usesTLSFile(name, path) || !asked || ca.Problem != "" || !v.IsOwnCAInUse() || v.TrustsCA(ca.Content) {
 		return nil
 	}
 	if pki.NotAfter(ca.Content).IsZero() {
@@ -44,11 +44,11 @@ func TrustProblem(v View, name string) error {
 
 // HasForeignSigningCA reports whether the files show that the signing CA of files/pki is another site's: a member
 // does not trust it, and does not need it.
-func HasForeignSigningCA(v View) bool {
+func (v View) HasForeignSigningCA() bool {
 	return slices.ContainsFunc(v.Hosts, func(h HostView) bool {
-		file := h.Facts.Files[LayoutOn(v, h.Name).CA].Content
-		hasTLSFiles := len(file) > 0 && len(h.Facts.Files[LayoutOn(v, h.Name).Cert].Content) > 0
-		return hasTLSFiles && !TrustsCA(v, file) && needsNoOtherCA(v, file)
+		file := h.Facts.Files[v.LayoutOn(h.Name).CA].Content
+		hasTLSFiles := len(file) > 0 && len(h.Facts.Files[v.LayoutOn(h.Name).Cert].Content) > 0
+		return hasTLSFiles && !v.TrustsCA(file) && needsNoOtherCA(v, file)
 	})
 }
 
@@ -59,7 +59,7 @@ func needsNoOtherCA(v View, file []byte) bool {
 		return false
 	}
 	for _, h := range v.Wanted.Hosts {
-		cert := HostOrZero(v, h.Name).Facts.Files[LayoutOn(v, h.Name).Cert].Content
+		cert := v.HostOrZero(h.Name).Facts.Files[v.LayoutOn(h.Name).Cert].Content
 		if len(cert) == 0 {
 			continue
 		}
@@ -73,14 +73,14 @@ func needsNoOtherCA(v View, file []byte) bool {
 // usesTLSFile reports whether the configuration on a host names a file.
 func (v View) usesTLSFile(name, path string) bool {
 	conf, err := InstallationOn(v, name).Configured()
-	return LayoutOn(v, AnyHost).TLS && err == nil && slices.Contains([]string{conf.CAFile, conf.CertFile, conf.KeyFile}, path)
+	return v.LayoutOn(AnyHost).TLS && err == nil && slices.Contains([]string{conf.CAFile, conf.CertFile, conf.KeyFile}, path)
 }
 
 // IsOwnCAInUse reports whether the CA in files/pki is the cluster's: it has signed the
 // certificate of at least one member. Otherwise the admin host is wrong, not the members.
-func IsOwnCAInUse(v View) bool {
+func (v View) IsOwnCAInUse() bool {
 	return len(v.Admin.CACert) > 0 && slices.ContainsFunc(v.Hosts, func(h HostView) bool {
-		cert := h.Facts.Files[LayoutOn(v, h.Name).Cert].Content
+		cert := h.Facts.Files[v.LayoutOn(h.Name).Cert].Content
 		return len(cert) > 0 && pki.SignedBy(cert, v.Admin.CACert)
 	})
 }

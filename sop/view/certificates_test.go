@@ -99,14 +99,14 @@ func TestCertificateAndTrust(t *testing.T) {
 		twoCAs().Edit(func(v *view.View) { v.Admin.Rotation.Next = other.CertPEM }), distrusts)
 	row("a rotation is to end", twoCAs().Edit(func(v *view.View) { v.Admin.Rotation.Old = ours.CertPEM }), distrusts)
 
-	is := Rows(t, view.HasForeignSigningCA)
+	is := Rows(t, view.View.HasForeignSigningCA)
 	is("the signing CA is another site's", twoCAs(), true)
 	is("the members trust it too",
 		twoCAs().With(hasText(config.CAPath, string(ours.CertPEM)+string(other.CertPEM))), false)
 	is("only one member is wrong", site().With(other.isTrusted, C), false)
 	is("the hosts have no certificates", twoCAs().With(hasText(config.ServerCertPath, "")), false)
 
-	is = RowsOn(t, C, view.HasUnloadedCA)
+	is = RowsOn(t, C, view.View.HasUnloadedCA)
 	rejects := func() *Site { return site().Fail("remote error: tls: bad certificate", C) }
 	replaced := Touched(C, config.CAPath)
 	is("it has not read its new CA file", rejects().Edit(replaced), true)
@@ -141,7 +141,7 @@ func TestPairsOfAMember(t *testing.T) {
 		separate(B).Stop().Blank(C).Edit(func(v *view.View) { v.Recovering = true }), 2)
 	row("nor is another CA's pair", site().With(other.signsPeerCert, A, B).Unstarted(C), 1)
 
-	row = counts(t, func(v view.View) []view.KeyPair { return view.ManagedPairs(v, C) })
+	row = counts(t, func(v view.View) []view.KeyPair { return v.ManagedPairs(C) })
 	row("we issue the peers' pair", separate(), 2)
 	row("not if it is another CA's", site().With(other.signsPeerCert), 1)
 	row("the server's in any case", site().With(other.signs), 1)

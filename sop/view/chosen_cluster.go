@@ -38,12 +38,12 @@ func ChooseCluster(v, last View) []Look {
 }
 
 // IsOwnAnswer reports whether a report comes from the inventory's cluster.
-func IsOwnAnswer(v View, l Look) bool {
+func (v View) IsOwnAnswer(l Look) bool {
 	return l.Answers() && !l.isSeparate && l.ClusterID == v.ClusterID()
 }
 
 // LeadsSeparateCluster reports whether an answer has the cluster's ID, and comes from the leader of another one.
-func LeadsSeparateCluster(l Look) bool { return l.isSeparate && l.Leader == l.MemberID }
+func (l Look) LeadsSeparateCluster() bool { return l.isSeparate && l.Leader == l.MemberID }
 
 // Outsiders returns the answers that ChooseCluster has taken out of the reports.
 func Outsiders(v View) (all []Look) {
@@ -56,14 +56,14 @@ func Outsiders(v View) (all []Look) {
 }
 
 // ChoiceNeedsHosts reports whether ChooseCluster depends on the files and units of the inventory's hosts.
-func ChoiceNeedsHosts(v View) bool {
+func (v View) ChoiceNeedsHosts() bool {
 	return slices.ContainsFunc(v.Looks, Look.Answers) && !chooser{v: v}.inventoryAnswers()
 }
 
 // OwnVoterReports returns the reports that have the cluster's member list, the most current first: by term, and
 // the leader before its followers.
 func OwnVoterReports(v View) []Look {
-	lacksList := func(l Look) bool { return !IsOwnAnswer(v, l) || len(l.Members) == 0 }
+	lacksList := func(l Look) bool { return !v.IsOwnAnswer(l) || len(l.Members) == 0 }
 	own := slices.DeleteFunc(slices.Clone(v.Looks), lacksList)
 	slices.SortStableFunc(own, func(a, b Look) int {
 		return cmp.Or(cmp.Compare(b.Term, a.Term), compareBools(b.Leader == b.MemberID, a.Leader == a.MemberID))

@@ -116,7 +116,7 @@ func TestChooseCluster(t *testing.T) {
 		v := observed(c.inventory, c.admin, c.last, c.answers...)
 		var own, outsiders []string
 		for _, l := range v.Looks {
-			if IsOwnAnswer(v, l) {
+			if v.IsOwnAnswer(l) {
 				own = append(own, l.Host)
 			}
 		}
@@ -139,7 +139,7 @@ func TestAForcedMemberNeitherVotesNorHidesTheLeader(t *testing.T) {
 	require.Len(t, v.LivingVoters(), 2)
 	leader, _ := v.Leader()
 	require.EqualValues(t, 'a', leader.ID)
-	require.True(t, LeadsSeparateCluster(v.Looks[0]))
+	require.True(t, v.Looks[0].LeadsSeparateCluster())
 }
 
 func TestAnswersWithOneMemberID(t *testing.T) {
@@ -192,7 +192,7 @@ func TestOnlyTheLeaderOfACopyLeadsASeparateCluster(t *testing.T) {
 	v := observed("abcde", AdminView{}, View{}, answerOf('d', 'd', "de"), answerOf('e', 'd', "de"),
 		answerOf('a', 'a', "abc"), answerOf('b', 'a', "abc"), answerOf('c', 'a', "abc"))
 	for _, l := range v.Looks {
-		require.Equal(t, l.Host == "d", LeadsSeparateCluster(l), l.Host)
+		require.Equal(t, l.Host == "d", l.LeadsSeparateCluster(), l.Host)
 	}
 }
 

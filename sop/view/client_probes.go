@@ -50,14 +50,14 @@ func (p ClientProbe) Client() string {
 // cluster against each of its endpoints. Those of Patroni include the voters that it discovers.
 // With memberHosts, only the members on those hosts are probed. Clients are known from the
 // last inspection of their hosts, so the Scope need not include those.
-func ProbeClients(s Scope, memberHosts ...string) Scope {
+func (s Scope) ProbeClients(memberHosts ...string) Scope {
 	s.probesClients, s.probedMembers = true, memberHosts
 	return s
 }
 
 // ProbeVIPManagers is ProbeClients for the vip-manager on the Scope's Host, or for those on its
 // other hosts if it has no Host. Without those too, it probes all.
-func ProbeVIPManagers(s Scope) Scope {
+func (s Scope) ProbeVIPManagers() Scope {
 	s.probesClients, s.probesOnlyVIPManagers, s.Still = true, true, false // only members that answer are probed
 	return s
 }
@@ -76,16 +76,16 @@ func ProbesClient(s Scope, host string, kind clients.Kind) bool {
 }
 
 // ProbesClients reports whether a Scope comes from ProbeClients.
-func ProbesClients(s Scope) bool { return s.probesClients }
+func (s Scope) ProbesClients() bool { return s.probesClients }
 
 // ProbesMember reports whether a Scope probes the clients against the member on a host.
-func ProbesMember(s Scope, memberHost string) bool {
+func (s Scope) ProbesMember(memberHost string) bool {
 	return s.probesClients && (len(s.probedMembers) == 0 || slices.Contains(s.probedMembers, memberHost))
 }
 
 // ClientProbes returns the results of the probes of this observation, client by client. It is
 // nil if the Scope did not ask for them: results are never carried over.
-func ClientProbes(v View) []ClientProbe { return v.clientProbes }
+func (v View) ClientProbes() []ClientProbe { return v.clientProbes }
 
 // SetClientProbes sets View.clientProbes.
 func SetClientProbes(v *View, to []ClientProbe) { v.clientProbes = to }
@@ -97,10 +97,10 @@ type Connection struct {
 }
 
 // Connections returns the latest results for the clients on a host; see Scope.Shake.
-func Connections(h HostView) []Connection { return h.connections }
+func (h HostView) Connections() []Connection { return h.connections }
 
 // ConnectionsWork reports whether none of those has failed or lacks a result.
-func ConnectionsWork(h HostView) bool {
+func (h HostView) ConnectionsWork() bool {
 	return !slices.ContainsFunc(h.connections, func(c Connection) bool { return c.Link != probe.LinkWorks })
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // ManagedClient returns the Patroni or vip-manager of a host that etcdrill reloads, restarts and checks.
-func ManagedClient(h HostView, k clients.Kind) clients.Client {
+func (h HostView) ManagedClient(k clients.Kind) clients.Client {
 	if i := slices.IndexFunc(h.FoundClients, func(c clients.Client) bool { return c.Kind == k }); i >= 0 {
 		return h.FoundClients[i]
 	}
@@ -22,10 +22,10 @@ func ManagedClient(h HostView, k clients.Kind) clients.Client {
 }
 
 // PatroniClient returns the Patroni that etcdrill manages on a host.
-func PatroniClient(h HostView) clients.Client { return ManagedClient(h, clients.Patroni) }
+func (h HostView) PatroniClient() clients.Client { return h.ManagedClient(clients.Patroni) }
 
 // HasPostgres reports whether Patroni or vip-manager was found on a host.
-func HasPostgres(h HostView) bool {
+func (h HostView) HasPostgres() bool {
 	return slices.ContainsFunc(h.FoundClients, func(c clients.Client) bool { return c.Kind != clients.Other })
 }
 
@@ -53,7 +53,7 @@ func JoinClusters(names []string) string {
 }
 
 // IsPigstyPostgres reports whether Pigsty's variables describe the PostgreSQL on a host.
-func IsPigstyPostgres(v View, name string) bool {
+func (v View) IsPigstyPostgres(name string) bool {
 	spec := inventoryEntry(v, name)
 	return spec.IsSet("pg_cluster") || spec.IsSet("pg_seq") || spec.IsSet("pg_role")
 }
@@ -75,14 +75,14 @@ func withObservedPostgres(v View) inventory.Group {
 	scopes := map[string]string{} // of the hosts that the group has in another cluster
 	for _, h := range v.Hosts {
 		p, isListed := g.PostgresOn(h.Name)
-		if !isListed && !HasPostgres(h) {
+		if !isListed && !h.HasPostgres() {
 			continue
 		}
 		if !isListed {
 			p = inventory.Postgres{Host: h.Name, Cluster: "PostgreSQL"}
 			found = append(found, p)
 		}
-		if IsPigstyPostgres(v, h.Name) {
+		if v.IsPigstyPostgres(h.Name) {
 			continue
 		}
 		if scope := scopeOn(v, h); scope != "" && scope != p.Cluster {
@@ -101,16 +101,16 @@ func withObservedPostgres(v View) inventory.Group {
 }
 
 func scopeOn(v View, h HostView) string {
-	scope, _ := PatroniInstanceOn(v, h.Name)
-	if in := ManagedPatroni(h); in.Prefix != in.ScopePrefix { // each group of Citus has its own leader
+	scope, _ := v.PatroniInstanceOn(h.Name)
+	if in := h.ManagedPatroni(); in.Prefix != in.ScopePrefix { // each group of Citus has its own leader
 		scope += "/" + path.Base(in.Prefix)
 	}
 	return scope
 }
 
 // PatroniRESTURL returns the URL of a page of Patroni's REST API, for a request from its own host.
-func PatroniRESTURL(v View, h HostView, page string) string {
-	return InstanceURL(v, h, ManagedPatroni(h), page)
+func (v View) PatroniRESTURL(h HostView, page string) string {
+	return InstanceURL(v, h, h.ManagedPatroni(), page)
 }
 
 // A host that leaves the inventory with its member may still run Patroni. So the members' hosts
@@ -133,7 +133,7 @@ type ClientHost struct {
 }
 
 // FormerHosts returns the recorded hosts that the inventory no longer has as members or clients.
-func FormerHosts(v View) []ClientHost {
+func (v View) FormerHosts() []ClientHost {
 	return slices.DeleteFunc(slices.Clone(v.Admin.RecordedClientHosts), func(c ClientHost) bool {
 		_, member := v.Wanted.Host(c.Name)
 		return member || v.Inventory.LoadedInventory.Group.IsClient(c.Name)
@@ -143,7 +143,7 @@ func FormerHosts(v View) []ClientHost {
 // withFormerHosts returns the inventory's group with the former hosts added as clients.
 func withFormerHosts(v View) inventory.Group {
 	g := v.Wanted
-	for _, c := range FormerHosts(v) {
+	for _, c := range v.FormerHosts() {
 		spec := v.Inventory.LoadedInventory.Inventory.Host(c.Name)
 		if spec.Line == 0 { // it is in no other group either
 			spec.Addr, spec.SSHUser, spec.SSHPort, spec.SSHKey = c.Addr, c.User, c.Port, c.Key
@@ -206,12 +206,12 @@ type VIPEdit struct {
 }
 
 // PatroniStatusOn returns the status that Patroni on a host reports.
-func PatroniStatusOn(v View, name string) (dcs.Report, error) {
+func (v View) PatroniStatusOn(name string) (dcs.Report, error) {
 	if _, err := HostFacts(v, name); err != nil {
 		return dcs.Report{}, err
 	}
-	h := HostOrZero(v, name)
-	return statusAt(h, PatroniRESTURL(v, h, "patroni"))
+	h := v.HostOrZero(name)
+	return statusAt(h, v.PatroniRESTURL(h, "patroni"))
 }
 
 // With etcd3.use_proxies, Patroni never asks for the member list, and a reload does not
@@ -228,13 +228,13 @@ type PatroniStart struct {
 
 // PatroniInstanceOn returns the scope and instance name of the Patroni on a host. It uses Patroni's
 // response or, if there is none, its configuration file.
-func PatroniInstanceOn(v View, h string) (scope, name string) {
-	m, _ := PatroniStatusOn(v, h)
-	f := ManagedPatroni(HostOrZero(v, h))
+func (v View) PatroniInstanceOn(h string) (scope, name string) {
+	m, _ := v.PatroniStatusOn(h)
+	f := v.HostOrZero(h).ManagedPatroni()
 	return cmp.Or(m.Scope, f.Scope), cmp.Or(m.Name, f.Name)
 }
 
 // RunsClient reports whether a client has a process or a running unit on a host.
-func RunsClient(h HostView, c clients.Client) bool {
+func (h HostView) RunsClient(c clients.Client) bool {
 	return c.PID != 0 || h.Facts.Units[c.Unit].Runs()
 }

@@ -95,13 +95,13 @@ var connFailureTexts = map[ConnFailure][]string{
 }
 
 // FailedWith reports whether the connection to a member failed in one of these ways.
-func FailedWith(l Look, kinds ...ConnFailure) bool {
+func (l Look) FailedWith(kinds ...ConnFailure) bool {
 	return slices.ContainsFunc(kinds, func(k ConnFailure) bool { return textfmt.ContainsAny(l.Problem, connFailureTexts[k]...) })
 }
 
 // HandshakeFailed reports whether the endpoint was reached, but the TLS handshake failed. The
 // member may use plain HTTP, or other certificates.
-func (l Look) HandshakeFailed() bool { return FailedWith(l, FailedHandshake) }
+func (l Look) HandshakeFailed() bool { return l.FailedWith(FailedHandshake) }
 
 // HostFailedWith reports whether a connection that a host has tried failed in this way.
 func HostFailedWith(problem string, kind ConnFailure) bool {

@@ -87,7 +87,7 @@ func TestWhichCopyStandsForTheCluster(t *testing.T) {
 			s.LastSeen = copies.Copy{Kind: copies.Seen, Cluster: cluster, Revision: 90}
 		})
 	}
-	lost := Rows(t, func(v view.View) bool { return view.LostHistoryEvidence(v) != "" })
+	lost := Rows(t, func(v view.View) bool { return v.LostHistoryEvidence() != "" })
 	lost("the revision has gone back", wasAhead(ClusterID, true), true)
 	lost("the member may only lag", wasAhead(ClusterID, false), false)
 	lost("the record is of an earlier cluster", wasAhead(OtherClusterID, true), false)

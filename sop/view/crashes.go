@@ -112,7 +112,7 @@ func fileChangedSinceCrash(v View, s MemberState) string {
 	if s.Crash.Line == "" || slices.Contains([]CrashKind{CrashLostLog, CrashDamaged, CrashDiskFull}, s.Crash.Kind) && !foundNoData {
 		return ""
 	}
-	in, files := InstallationOn(v, s.Host), HostOrZero(v, s.Host).Facts.Files
+	in, files := InstallationOn(v, s.Host), v.HostOrZero(s.Host).Facts.Files
 	read := slices.Concat([]string{in.Conf, s.Unit.Path}, s.Unit.DropIns, s.Unit.EnvFiles)
 	changed := func(a, b string) int { return files[a].Changed.Compare(files[b].Changed) }
 	if s.Crash.At.IsZero() && in.Problem == nil && (foundNoData || namesFormerSetting(v, s)) {
@@ -137,7 +137,7 @@ func whyCauseIsGone(v View, s MemberState) string {
 	if s.Unit.Active != "failed" {
 		return ""
 	}
-	h := HostOrZero(v, s.Host)
+	h := v.HostOrZero(s.Host)
 	switch bind := listenError.FindStringSubmatch(s.Crash.Line); {
 	case s.Crash.Kind == CrashDiskFull && hasSpaceAgain(v, s):
 		return "the disk has free space again"
@@ -158,7 +158,7 @@ func whyCauseIsGone(v View, s MemberState) string {
 func hasSpaceAgain(v View, s MemberState) bool {
 	const twoSegments = 128_000_000
 	return strings.Contains(s.Crash.Line, "no space left") && slices.ContainsFunc(DataDirs(v.Spec(s.Host)), func(dir string) bool {
-		d := HostOrZero(v, s.Host).Facts.Dirs[dir]
+		d := v.HostOrZero(s.Host).Facts.Dirs[dir]
 		return strings.Contains(s.Crash.Line, dir+"/") && d.FreeBytes > d.UsedBytes+twoSegments
 	})
 }
@@ -171,7 +171,7 @@ var (
 // namesFormerSetting reports whether etcd has rejected a flag or a value that its next start would not get.
 // It prints these errors without a time.
 func namesFormerSetting(v View, s MemberState) bool {
-	start := SettingsReaderOn(v, s.Host).Start()
+	start := v.SettingsReaderOn(s.Host).Start()
 	if _, flag, isUnknown := strings.Cut(s.Crash.Line, UnknownFlagError); isUnknown {
 		_, given := settings.Flags(start.Args)[flag]
 		return !given
@@ -181,7 +181,7 @@ func namesFormerSetting(v View, s MemberState) bool {
 		texts = append(texts, variable.Value)
 	}
 	if in := InstallationOn(v, s.Host); in.Next.File != "" {
-		texts = append(texts, commentLine.ReplaceAllString(string(HostOrZero(v, s.Host).Facts.Files[in.Conf].Content), ""))
+		texts = append(texts, commentLine.ReplaceAllString(string(v.HostOrZero(s.Host).Facts.Files[in.Conf].Content), ""))
 	}
 	rejected := rejectedValue.FindStringSubmatch(s.Crash.Line)
 	return rejected != nil && !strings.Contains(strings.Join(texts, "\n"), rejected[1])
@@ -190,8 +190,8 @@ func namesFormerSetting(v View, s MemberState) bool {
 // BinaryProblem says why the etcd binary on a host cannot start its member: it is missing, or
 // older than the format of the cluster's data. It is empty if there is no such evidence.
 func BinaryProblem(v View, h string) string {
-	facts := HostOrZero(v, h).Facts
-	b, unit := facts.Etcd, facts.Units[UnitName(v, h)]
+	facts := v.HostOrZero(h).Facts
+	b, unit := facts.Etcd, facts.Units[v.UnitName(h)]
 	if b.Path != "" && b.Version == "" && b.Problem == "" && unit.Active != "active" && slices.Contains(unit.Args, b.Path) {
 		return fmt.Sprintf("%s does not exist on %s", b.Path, h)
 	}

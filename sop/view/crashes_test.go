@@ -56,7 +56,7 @@ func TestWhetherAMemberCrashes(t *testing.T) {
 }
 
 func TestUnexplainedCrash(t *testing.T) {
-	row := RowsOn(t, C, view.HasUnexplainedCrash)
+	row := RowsOn(t, C, view.View.HasUnexplainedCrash)
 	row("an unknown error", crashed("failed"), true)
 	row("a known one", crashed("permission denied"), false)
 	row("no log", crashed("").With(logged("")), false)

@@ -55,10 +55,10 @@ func CopyOn(v View, name string) (copies.Copy, bool) {
 	if l := ReportOn(v, name); l.Answers() {
 		return withSurveyResult(v, runningCopy(v, l)), true
 	}
-	facts, spec := HostOrZero(v, name).Facts, v.Spec(name)
+	facts, spec := v.HostOrZero(name).Facts, v.Spec(name)
 	who, err := Identify(WALHead(facts, spec))
 	c := copies.Copy{Kind: copies.Directory, Host: name, Path: BackendPath(spec.DataDir), Cluster: who.Cluster, Member: who.Member}
-	exits := CrashFromLog(facts.Units[UnitName(v, name)], facts.Journals[UnitName(v, name)])
+	exits := CrashFromLog(facts.Units[v.UnitName(name)], facts.Journals[v.UnitName(name)])
 	switch {
 	case err != nil && len(facts.Globs[c.Path]) == 0, HoldsOnlyUnusedCluster(v, name, spec.DataDir):
 		return copies.Copy{}, false
@@ -78,7 +78,7 @@ func HostCopies(v View) []copies.Copy {
 		if slices.ContainsFunc(all, func(c copies.Copy) bool { return c.Host == h.Name }) {
 			continue
 		}
-		if c, ok := CopyOn(v, h.Name); ok && (c.Kind != copies.Running || !ServesOtherCluster(v, MemberStateOn(v, h.Name))) {
+		if c, ok := CopyOn(v, h.Name); ok && (c.Kind != copies.Running || !v.ServesOtherCluster(MemberStateOn(v, h.Name))) {
 			all = append(all, c)
 		}
 	}
@@ -98,7 +98,7 @@ func BackupCopies(v View) (all []copies.Copy) {
 }
 
 // AbandonedCopies returns the members' data in unused directories that has writes which the cluster lacks.
-func AbandonedCopies(v View) []copies.Copy {
+func (v View) AbandonedCopies() []copies.Copy {
 	if v.Survey == nil {
 		return nil
 	}
@@ -126,7 +126,7 @@ func ServingCopy(v View) (copies.Copy, bool) {
 		c = v.Survey.Serving
 	}
 	c.Log, c.Unpublished = slices.Concat(c.Log, known.Log), nil
-	for _, m := range MembersWhere(v, NeverServed) {
+	for _, m := range MembersWhere(v, Member.NeverServed) {
 		c.Unpublished = append(c.Unpublished, m.ID)
 	}
 	return c, true
@@ -134,7 +134,7 @@ func ServingCopy(v View) (copies.Copy, bool) {
 
 func listsAsNeverServed(l Look, id uint64) bool {
 	m, listed := MemberByID(l.Members, id)
-	return listed && NeverServed(m)
+	return listed && m.NeverServed()
 }
 
 // DisagreeOnWhoServed reports whether one member lists a voter as having served, and another does not.
@@ -143,7 +143,7 @@ func DisagreeOnWhoServed(v View) bool {
 	for _, l := range v.Looks {
 		for _, m := range l.Members {
 			denies := func(other Look) bool { return other.ClusterID == l.ClusterID && listsAsNeverServed(other, m.ID) }
-			if !m.Learner && !NeverServed(m) && slices.ContainsFunc(v.Looks, denies) {
+			if !m.Learner && !m.NeverServed() && slices.ContainsFunc(v.Looks, denies) {
 				return true
 			}
 		}

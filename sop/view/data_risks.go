@@ -69,8 +69,8 @@ func RivalEvidenceOn(v View, name string) string {
 // DataLossAtRestart says why the running voter on a host would start without its data. It returns ""
 // if the data is in place, or if that cannot be seen.
 func DataLossAtRestart(v View, name string) string {
-	hv, l := HostOrZero(v, name), ReportOn(v, name)
-	unit := hv.Facts.Units[UnitName(v, name)]
+	hv, l := v.HostOrZero(name), ReportOn(v, name)
+	unit := hv.Facts.Units[v.UnitName(name)]
 	if m, listed := v.ByID(l.MemberID); !listed || m.Learner || !l.Answers() || unit.Active != "active" || !hv.Taken.Add(hv.Skew).After(unit.Since) {
 		return ""
 	}
@@ -97,7 +97,7 @@ func DataLossAtRestart(v View, name string) string {
 			return p.Deleted[0] + " was replaced by another file"
 		}
 	}
-	if damage := RestartCheckOf(v, name).WALDamage; damage != "" {
+	if damage := v.RestartCheckOf(name).WALDamage; damage != "" {
 		return "its WAL is damaged: " + damage
 	}
 	return ""
@@ -107,7 +107,7 @@ func DataLossAtRestart(v View, name string) string {
 // from a restart with it.
 func DurableVoters(v View) (names []string) {
 	for _, m := range v.Voters() {
-		if h := v.HostOf(m); CountsForQuorum(v, m) && DivergenceEvidence(v, h) == nil && DataLossAtRestart(v, h) == "" {
+		if h := v.HostOf(m); v.CountsForQuorum(m) && DivergenceEvidence(v, h) == nil && DataLossAtRestart(v, h) == "" {
 			names = append(names, h)
 		}
 	}
@@ -115,9 +115,9 @@ func DurableVoters(v View) (names []string) {
 }
 
 // SpareVoters is how many more voters may fail; negative if the quorum is lost.
-func SpareVoters(v View) int {
-	voters := slices.DeleteFunc(DurableVoters(v), func(h string) bool { return BinaryProblem(v, h)+RestartCheckOf(v, h).SettingsError != "" })
-	return min(v.Votes().Spare(), max(0, FailureTolerance(voters, BrokenLinks(v), Quorum(len(v.Voters())))))
+func (v View) SpareVoters() int {
+	voters := slices.DeleteFunc(DurableVoters(v), func(h string) bool { return BinaryProblem(v, h)+v.RestartCheckOf(h).SettingsError != "" })
+	return min(v.Votes().Spare(), max(0, FailureTolerance(voters, v.BrokenLinks(), Quorum(len(v.Voters())))))
 }
 
 // etcd reads its WAL and its settings only when it starts, so a member can serve for months with a
@@ -152,8 +152,8 @@ func (c RestartCheck) RejectsSettings() bool {
 }
 
 // RestartCheckOf returns the result for the process that runs on a host now.
-func RestartCheckOf(v View, name string) RestartCheck {
-	if v.Survey == nil || v.Survey.Restarts[name].Pid != HostOrZero(v, name).Facts.Units[UnitName(v, name)].PID {
+func (v View) RestartCheckOf(name string) RestartCheck {
+	if v.Survey == nil || v.Survey.Restarts[name].Pid != v.HostOrZero(name).Facts.Units[v.UnitName(name)].PID {
 		return RestartCheck{}
 	}
 	return v.Survey.Restarts[name]
@@ -170,7 +170,7 @@ type WritesCheck struct {
 }
 
 // LostHistoryEvidence returns the evidence that the serving cluster has lost history since the last run.
-func LostHistoryEvidence(v View) string {
+func (v View) LostHistoryEvidence() string {
 	serving, ok := ServingCopy(v)
 	if !ok || !serving.Current || v.Survey.LastSeen.Cluster != serving.Cluster {
 		return ""

@@ -24,27 +24,27 @@ type DefaultCluster struct {
 }
 
 // DefaultClusterOn returns the default cluster on a host, if its data is still in place.
-func DefaultClusterOn(v View, name string) (DefaultCluster, bool) {
-	h := HostOrZero(v, name)
+func (v View) DefaultClusterOn(name string) (DefaultCluster, bool) {
+	h := v.HostOrZero(name)
 	c := h.DefaultCluster
 	return c, c.Dir != "" && h.Facts.Dirs[c.Dir].WAL
 }
 
 // HasUnusedCluster reports whether a host has a default cluster to which no client has written.
-func HasUnusedCluster(v View, name string) bool {
-	c, exists := DefaultClusterOn(v, name)
+func (v View) HasUnusedCluster(name string) bool {
+	c, exists := v.DefaultClusterOn(name)
 	return exists && c.Use == ""
 }
 
 // HoldsOnlyUnusedCluster reports whether a directory has nothing but the data of such a cluster.
 func HoldsOnlyUnusedCluster(v View, name, dir string) bool {
-	c, _ := DefaultClusterOn(v, name)
+	c, _ := v.DefaultClusterOn(name)
 	hasOnly := func(dir, entry string) bool {
-		entries := HostOrZero(v, name).Facts.Dirs[dir].Entries
+		entries := v.HostOrZero(name).Facts.Dirs[dir].Entries
 		return !slices.ContainsFunc(entries, func(e string) bool { return e != entry && e != "lost+found" })
 	}
 	isOnlyChild := path.Dir(c.Dir) == dir && hasOnly(dir, path.Base(c.Dir))
-	return HasUnusedCluster(v, name) && hasOnly(c.Dir, "member") && (dir == c.Dir || isOnlyChild)
+	return v.HasUnusedCluster(name) && hasOnly(c.Dir, "member") && (dir == c.Dir || isOnlyChild)
 }
 
 // WithoutDefaultClusters returns the reports in a View, without the answers of default clusters on new hosts.
@@ -81,6 +81,6 @@ func showsAsStranger(v View, ours, other Look) bool {
 		return !inInventory && !isSameEtcd
 	}
 	hasRunThere := func(m Member) bool { return m.Started() && v.HostOf(m) == other.Host }
-	isNewHost := !inInventory || IsSubject(v, other.Host)
+	isNewHost := !inInventory || v.IsSubject(other.Host)
 	return isNewHost && !slices.ContainsFunc(ours.Members, hasRunThere)
 }

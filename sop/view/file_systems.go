@@ -18,8 +18,8 @@ const (
 
 // FileSystemOf returns the file system that a directory is, or would be, on. It is zero if that is unknown.
 func FileSystemOf(v View, name, dir string) (found host.Mount) {
-	real := RealPath(v, name, dir)
-	for _, m := range HostOrZero(v, name).Facts.Mounts {
+	real := v.RealPath(name, dir)
+	for _, m := range v.HostOrZero(name).Facts.Mounts {
 		if isOn(real, m.Path) && len(m.Path) >= len(found.Path) {
 			found = m
 		}
@@ -50,7 +50,7 @@ func fstabOptions(facts host.Facts) map[string][]string {
 // LateMountOption returns the option in fstab with which services may start before a directory is mounted, or "".
 func LateMountOption(v View, name, dir string) string {
 	point := FileSystemOf(v, name, dir).Path
-	options := fstabOptions(HostOrZero(v, name).Facts)[point]
+	options := fstabOptions(v.HostOrZero(name).Facts)[point]
 	for _, option := range []string{"nofail", "_netdev"} {
 		if slices.Contains(options, option) && point != "/" && !slices.Contains(options, "x-systemd.automount") {
 			return option
@@ -75,12 +75,12 @@ func bootMounts(facts host.Facts) map[string]string {
 
 // WhyGoneAfterReboot says why a directory on a host will not have its contents after a reboot, or returns "".
 func WhyGoneAfterReboot(v View, name, dir string) string {
-	mounted, real := FileSystemOf(v, name, dir), RealPath(v, name, dir)
+	mounted, real := FileSystemOf(v, name, dir), v.RealPath(name, dir)
 	if mounted.Path == "" {
 		return ""
 	}
 	var atBoot, source string
-	for point, file := range bootMounts(HostOrZero(v, name).Facts) {
+	for point, file := range bootMounts(v.HostOrZero(name).Facts) {
 		if !isOn(real, point) && isOn(dir, point) { // the file names a link to the mount point
 			point = strings.TrimSuffix(real, strings.TrimPrefix(dir, point))
 		}

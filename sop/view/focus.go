@@ -58,7 +58,7 @@ func Widened(site, newest View, parts []View) View {
 		}
 		for _, h := range part.Hosts {
 			at, isKnown := v.HostIndex[h.Name]
-			if isKnown && LastObserved(h).After(LastObserved(v.Hosts[at])) {
+			if isKnown && h.LastObserved().After(v.Hosts[at].LastObserved()) {
 				v.Hosts[at] = h
 			}
 		}
@@ -106,7 +106,7 @@ func isInFocus(v View, prefix string) bool {
 }
 
 // HasReadPauseOf reports whether a View shows if a scope has a Pause.
-func HasReadPauseOf(v View, prefix string) bool { return v.recovery.keysRead && isInFocus(v, prefix) }
+func (v View) HasReadPauseOf(prefix string) bool { return v.recovery.keysRead && isInFocus(v, prefix) }
 
 // HasReadKeysOf reports whether a View shows if a scope is among the LiveScopes.
-func HasReadKeysOf(v View, prefix string) bool { return v.recovery.liveRead && isInFocus(v, prefix) }
+func (v View) HasReadKeysOf(prefix string) bool { return v.recovery.liveRead && isInFocus(v, prefix) }

@@ -27,7 +27,7 @@ func Forwards(v View) (all []Forward) {
 	}
 	for _, h := range v.Wanted.Hosts {
 		if isRetired(v, h) {
-			all = append(all, ForwardsIn(v, h.Name, HostOrZero(v, h.Name).Facts)...)
+			all = append(all, ForwardsIn(v, h.Name, v.HostOrZero(h.Name).Facts)...)
 		}
 		if v.Admin.ClusterID != 0 && isRecordedAsRemoved(v, h.Name) {
 			all = append(all, recordedForwards(v, h.Name)...)
@@ -68,7 +68,7 @@ func isForwardedTo(v View, endpoint string) bool {
 	all := Forwards(v)
 	for _, h := range v.Wanted.Hosts {
 		if isDeparting(v, h) && len(HostsShowingEtcd(v)) <= 1 { // a move was interrupted before it cleared the last host
-			all = append(all, ForwardsIn(v, h.Name, HostOrZero(v, h.Name).Facts)...)
+			all = append(all, ForwardsIn(v, h.Name, v.HostOrZero(h.Name).Facts)...)
 		}
 	}
 	return slices.ContainsFunc(all, func(f Forward) bool { return HostOfURL(f.Endpoint) == HostOfURL(endpoint) })
@@ -76,17 +76,17 @@ func isForwardedTo(v View, endpoint string) bool {
 
 // isDeparting reports whether the etcdctl.sh of a host does not list that host.
 func isDeparting(v View, h inventory.Host) bool {
-	endpoints := clientEnvIn(HostOrZero(v, h.Name).Facts).Endpoints
+	endpoints := clientEnvIn(v.HostOrZero(h.Name).Facts).Endpoints
 	return !slices.ContainsFunc(endpoints, func(endpoint string) bool { return isOnHost(v, h, endpoint) })
 }
 
 // isRetired reports whether a host looks as the removal of its member leaves it. That needs no root.
 func isRetired(v View, h inventory.Host) bool {
-	facts, layout := HostOrZero(v, h.Name).Facts, LayoutOn(v, h.Name)
-	if ShowsEtcd(facts, UnitName(v, h.Name), DataDirs(h)) {
+	facts, layout := v.HostOrZero(h.Name).Facts, v.LayoutOn(h.Name)
+	if ShowsEtcd(facts, v.UnitName(h.Name), DataDirs(h)) {
 		return false
 	}
-	isMasked := facts.Units[UnitName(v, h.Name)].Load == "masked"
+	isMasked := facts.Units[v.UnitName(h.Name)].Load == "masked"
 	if facts.Files[layout.UnitPath()].Exists && !isMasked { // destroyCluster leaves the unit file
 		return false
 	}
@@ -112,7 +112,7 @@ func ShowsEtcd(facts host.Facts, unit string, dirs []string) bool {
 // HostsShowingEtcd returns the hosts of the inventory for which ShowsEtcd holds, or that answer.
 func HostsShowingEtcd(v View) (names []string) {
 	for _, h := range v.Wanted.Hosts {
-		if ShowsEtcd(HostOrZero(v, h.Name).Facts, UnitName(v, h.Name), DataDirs(h)) || ReportOn(v, h.Name).Answers() {
+		if ShowsEtcd(v.HostOrZero(h.Name).Facts, v.UnitName(h.Name), DataDirs(h)) || ReportOn(v, h.Name).Answers() {
 			names = append(names, h.Name)
 		}
 	}
@@ -132,7 +132,7 @@ func clientEnvIn(facts host.Facts) config.ClientEnv {
 
 // isOnHost reports whether an endpoint has a name or an address of a host.
 func isOnHost(v View, h inventory.Host, endpoint string) bool {
-	facts := HostOrZero(v, h.Name).Facts
+	facts := v.HostOrZero(h.Name).Facts
 	names := []string{h.Name, h.Addr, h.IP, HostOfURL(v.ClientURL(h.Name)), facts.System.Hostname}
 	return slices.Contains(names, HostOfURL(endpoint)) || slices.Contains(facts.Addrs, HostOfURL(endpoint))
 }

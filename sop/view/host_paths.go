@@ -18,12 +18,12 @@ func VersionedPath(program, version string) string {
 }
 
 // ToolPath returns the path of etcdctl or etcdutl on a host. They are beside etcd.
-func ToolPath(v View, h, tool string) string {
-	return path.Join(path.Dir(LayoutOn(v, h).Binary), tool)
+func (v View) ToolPath(h, tool string) string {
+	return path.Join(path.Dir(v.LayoutOn(h).Binary), tool)
 }
 
 // ToolsGlob matches the tools on a host. Listing them starts no program there.
-func ToolsGlob(v View, h string) string { return ToolPath(v, h, "etcd?tl") }
+func (v View) ToolsGlob(h string) string { return v.ToolPath(h, "etcd?tl") }
 
 // ReplayDir is the directory for the copy of a member's data. It is among the set-aside
 // directories, so that it is not mistaken for live data.

@@ -75,7 +75,7 @@ func AccessAdvice(h HostView, ifDown string) string {
 }
 
 // LastObserved returns the time of the last full or partial observation of the host.
-func LastObserved(h HostView) time.Time {
+func (h HostView) LastObserved() time.Time {
 	if h.Glimpsed.After(h.Taken) {
 		return h.Glimpsed
 	}
@@ -160,13 +160,13 @@ func HostFacts(v View, name string) (host.Facts, error) {
 }
 
 // UnitRuns reports whether a systemd unit runs on a host. It is false if the host was not observed.
-func UnitRuns(v View, name, unit string) bool {
+func (v View) UnitRuns(name, unit string) bool {
 	facts, err := HostFacts(v, name)
 	return err == nil && facts.Units[unit].Runs()
 }
 
 // HostOrZero returns what was observed on a host, or the zero HostView if the view does not have it.
-func HostOrZero(v View, name string) HostView {
+func (v View) HostOrZero(name string) HostView {
 	h, _ := v.Host(name)
 	return h
 }
@@ -193,7 +193,7 @@ func CheckReadableOn(v View, name string, paths ...string) error {
 }
 
 // HasAddress reports whether an IP address was observed on a host.
-func HasAddress(v View, name, ip string) bool {
+func (v View) HasAddress(name, ip string) bool {
 	facts, err := HostFacts(v, name)
 	return err == nil && ip != "" && slices.Contains(facts.Addrs, ip)
 }
@@ -202,23 +202,23 @@ func HasAddress(v View, name, ip string) bool {
 const SudoHint = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"
 
 // GoneHosts are the hosts of the inventory that answer neither SSH nor as a member.
-func GoneHosts(v View) []MemberState {
-	return MemberStatesWhere(v, func(s MemberState) bool { return !s.Reachable && !s.Report.Answers() })
+func (v View) GoneHosts() []MemberState {
+	return v.MemberStatesWhere(func(s MemberState) bool { return !s.Reachable && !s.Report.Answers() })
 }
 
 // RefusesAccess reports whether a host is up, but could not be inspected.
-func RefusesAccess(h HostView) bool { return AccessAdvice(h, "") != "" }
+func (h HostView) RefusesAccess() bool { return AccessAdvice(h, "") != "" }
 
 // RefusingHosts are the GoneHosts that are up. Their data was not read, and may be intact.
-func RefusingHosts(v View) []MemberState {
-	return slices.DeleteFunc(GoneHosts(v), func(s MemberState) bool { return !RefusesAccess(HostOrZero(v, s.Host)) })
+func (v View) RefusingHosts() []MemberState {
+	return slices.DeleteFunc(v.GoneHosts(), func(s MemberState) bool { return !v.HostOrZero(s.Host).RefusesAccess() })
 }
 
 // UnreachableFormerHosts describes the former hosts that cannot be reached. They do not stop a
 // procedure, because a removed member's host is often gone for good.
 func UnreachableFormerHosts(v View) (all []advice.Note) {
-	for _, c := range FormerHosts(v) {
-		if !HostOrZero(v, c.Name).Reachable() && CurrentHost(v, c.Name) == c.Name {
+	for _, c := range v.FormerHosts() {
+		if !v.HostOrZero(c.Name).Reachable() && CurrentHost(v, c.Name) == c.Name {
 			all = append(all, advice.NoteOn(c.Name, "%s has left the inventory and cannot be reached, "+
 				"so the endpoint lists of its clients are not updated", c.Name).
 				Advise("; delete "+c.RecordPath+" if it is permanently gone").

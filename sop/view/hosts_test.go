@@ -15,7 +15,7 @@ import (
 )
 
 func TestWhatIsKnownOfAHost(t *testing.T) {
-	row := onC(t, func(v view.View, name string) bool { return view.IsFullyObserved(view.HostOrZero(v, name)) })
+	row := onC(t, func(v view.View, name string) bool { return view.IsFullyObserved(v.HostOrZero(name)) })
 	row("every connection was answered", New().Dial(C, "", A).Dial(C, Refused, B), true)
 	row("one timed out", New().Dial(C, TimedOut, A), false)
 	row("SSH fails", New().CutSSH(C), false)
@@ -30,12 +30,12 @@ func TestWhatIsKnownOfAHost(t *testing.T) {
 	row("it has another error", New().With(sum("")).With(hasFile("/x", host.File{Problem: "I/O error"})), false)
 	row("it was not asked for", New(), false)
 
-	gone := counts(t, view.GoneHosts)
+	gone := counts(t, view.View.GoneHosts)
 	gone("a host is gone if neither SSH nor etcd answers", New().CutSSH(A).Stop(B).Lose(C), 1)
 
 	indexed := func(at int) Change { return func(v *view.View) { v.HostIndex = map[string]int{C: at} } }
 	row = onC(t, func(v view.View, name string) bool {
-		return view.HasAddress(v, name, C) && !view.HasAddress(v, name, B)
+		return v.HasAddress(name, C) && !v.HasAddress(name, B)
 	})
 	row("a caller has reordered the hosts", New().Edit(indexed(0)), true)
 	row("or has removed one", New().Edit(indexed(3)), true)
@@ -44,7 +44,7 @@ func TestWhatIsKnownOfAHost(t *testing.T) {
 	view.RememberSetAside(&before, view.View{})
 	aside := counts(t, func(v view.View) []host.Aside {
 		view.RememberSetAside(&v, before)
-		return view.SetAsideIn(v, C, DataDir)
+		return v.SetAsideIn(C, DataDir)
 	})
 	aside("set-aside data was deleted", New(), 0)
 	aside("it cannot be seen now", New().NeedRoot(), 1)
@@ -52,9 +52,9 @@ func TestWhatIsKnownOfAHost(t *testing.T) {
 
 func TestWhatHasChangedSinceTheStart(t *testing.T) {
 	ownEdit := func(v *view.View) {
-		v.Admin.Clients.MemberLists = map[string]string{C: view.MemberListEntry(*v, C, nil)}
+		v.Admin.Clients.MemberLists = map[string]string{C: v.MemberListEntry(C, nil)}
 	}
-	row := onC(t, func(v view.View, name string) bool { return view.ChangedSinceStart(v, name, config.ConfPath) })
+	row := onC(t, func(v view.View, name string) bool { return v.ChangedSinceStart(name, config.ConfPath) })
 	row("someone has edited the file", New().With(editedConfig), true)
 	row("we have updated only its member list", New().With(editedConfig).Edit(ownEdit), false)
 

@@ -38,14 +38,14 @@ func InstallationOn(v View, name string) *member.Installation {
 }
 
 // LayoutOn returns the paths and the unit of etcd's installation on a host.
-func LayoutOn(v View, name string) config.Layout { return InstallationOn(v, name).Layout }
+func (v View) LayoutOn(name string) config.Layout { return InstallationOn(v, name).Layout }
 
 // UnitName returns the name of the systemd unit that runs etcd.
-func UnitName(v View, name string) string { return InstallationOn(v, name).Unit }
+func (v View) UnitName(name string) string { return InstallationOn(v, name).Unit }
 
 // SettingsOn returns the effective configuration of a host at its next start. With an
 // error, the result has what could be determined.
-func SettingsOn(v View, name string) (settings.Config, error) {
+func (v View) SettingsOn(name string) (settings.Config, error) {
 	in := InstallationOn(v, name)
 	return in.Next, in.Problem
 }
@@ -53,16 +53,16 @@ func SettingsOn(v View, name string) (settings.Config, error) {
 // WithEditedConf returns a copy of v in which the configuration file on a host has other content.
 func WithEditedConf(v View, name string, content []byte) View {
 	in := *InstallationOn(v, name)
-	f := HostOrZero(v, name).Facts.Files[in.Conf]
+	f := v.HostOrZero(name).Facts.Files[in.Conf]
 	f.Content = content
-	in.Next, in.Problem = SettingsReaderOn(v, name).Assuming(in.Conf, content).Resolve()
+	in.Next, in.Problem = v.SettingsReaderOn(name).Assuming(in.Conf, content).Resolve()
 	v.Installations = MergeFacts(v.Installations, map[string]*member.Installation{name: &in})
 	return WithFile(v, name, in.Conf, f)
 }
 
 // SettingsReaderOn returns a reader for the settings of a host under other assumptions.
-func SettingsReaderOn(v View, name string) *member.Reader {
-	return newSettingsReader(v, name, LayoutOn(v, name))
+func (v View) SettingsReaderOn(name string) *member.Reader {
+	return newSettingsReader(v, name, v.LayoutOn(name))
 }
 
 func newSettingsReader(v View, name string, l config.Layout) *member.Reader {
@@ -148,11 +148,11 @@ func clusterHost(v View, g *inventory.Group, spec inventory.Host) member.Host {
 	}
 	_, isInGroup := g.Host(spec.Name)
 	h := member.Host{Spec: spec, Outside: !isInGroup, Declared: member.Declared(g, spec)}
-	h.Facts = HostOrZero(v, spec.Name).Facts
+	h.Facts = v.HostOrZero(spec.Name).Facts
 	if previous := v.Installations[spec.Name]; previous != nil {
 		h.Previous = *previous
 	}
-	found := DiscoveryOn(v, spec.Name)
+	found := v.DiscoveryOn(spec.Name)
 	if found != nil {
 		h.Reading = found.Reading
 	}
@@ -281,10 +281,10 @@ const (
 )
 
 // HasFormerMember reports whether a host has the configuration of a member, or the copy that was kept of one.
-func HasFormerMember(v View, name string) bool {
-	found := DiscoveryOn(v, name)
+func (v View) HasFormerMember(name string) bool {
+	found := v.DiscoveryOn(name)
 	return found != nil && found.Own()
 }
 
 // DiscoveryOn returns what was last found of the installation on a host, or nil.
-func DiscoveryOn(v View, name string) *Discovery { return HostOrZero(v, name).FoundInstallation }
+func (v View) DiscoveryOn(name string) *Discovery { return v.HostOrZero(name).FoundInstallation }

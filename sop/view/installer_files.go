@@ -23,7 +23,7 @@ const Passwd = "/etc/passwd"
 // sharesCert reports whether the installer copies the first host's certificate and key to all members.
 func sharesCert(v View) bool {
 	i, _ := installerOf(v)
-	if !i.sharesCert || len(v.Wanted.Hosts) == 0 || !LayoutOn(v, AnyHost).TLS {
+	if !i.sharesCert || len(v.Wanted.Hosts) == 0 || !v.LayoutOn(AnyHost).TLS {
 		return false
 	}
 	generates := strings.ToLower(fmt.Sprint(v.Wanted.Hosts[0].Vars["tls_cert_generate"])) // text in an INI file
@@ -37,13 +37,13 @@ func SharedCertNames(p KeyPair, v View) (names []string) {
 		return nil
 	}
 	for _, h := range slices.Concat(v.Wanted.Hosts, v.Newcomers) {
-		names = append(names, AdvertisedAddresses(v, h.Name)...)
+		names = append(names, v.AdvertisedAddresses(h.Name)...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // AdvertisedAddresses returns the addresses by which peers and clients know the member on a host.
-func AdvertisedAddresses(v View, name string) []string {
+func (v View) AdvertisedAddresses(name string) []string {
 	return []string{HostOfURL(v.PeerURL(name)), HostOfURL(v.ClientURL(name))}
 }
 
@@ -54,7 +54,7 @@ func MissingSharedNames(p KeyPair, v View, cert []byte) []string {
 }
 
 // UnsharableCert returns the danger from the certificate on a host, if that is the first of the group.
-func UnsharableCert(v View, name string) []UndoneValue {
+func (v View) UnsharableCert(name string) []UndoneValue {
 	pairs := ConfiguredPairs(v, name)
 	if len(pairs) == 0 || !pairs[0].MatchesHost(v, pairs[0].CertOnHost(v)) { // that is a fault today
 		return nil
@@ -69,7 +69,7 @@ func CertWithoutNames(v View, name string, missing []string) []UndoneValue {
 		return nil
 	}
 	fix := "before that, renew the certificates with the names of all members: %s"
-	if cert := HostOrZero(v, name).Facts.Files[LayoutOn(v, name).Cert].Content; len(cert) > 0 && !pki.SignedBy(cert, v.Admin.Signer) {
+	if cert := v.HostOrZero(name).Facts.Files[v.LayoutOn(name).Cert].Content; len(cert) > 0 && !pki.SignedBy(cert, v.Admin.Signer) {
 		fix = "before that, have their CA renew the certificates with the names of all members, " +
 			"save them in files/pki/etcd, and install them: %s"
 	}
@@ -86,8 +86,8 @@ func CertWithoutNames(v View, name string, missing []string) []UndoneValue {
 // MissingCAKey returns the danger that a host lacks the CA's key, if it is the first of the group.
 func MissingCAKey(v View, name string) []UndoneValue {
 	i, _ := installerOf(v)
-	dir := path.Dir(LayoutOn(v, name).CA)
-	listing, wasListed := HostOrZero(v, name).Facts.Dirs[dir]
+	dir := path.Dir(v.LayoutOn(name).CA)
+	listing, wasListed := v.HostOrZero(name).Facts.Dirs[dir]
 	if !sharesCert(v) || !wasListed || listing.Problem != "" || slices.Contains(listing.Entries, "ca.key") {
 		return nil
 	}
@@ -102,7 +102,7 @@ func MissingCAKey(v View, name string) []UndoneValue {
 }
 
 // HomeForUser returns the home directory that the installer gives etcd's user on a host, or "".
-func HomeForUser(v View, name string) string {
+func (v View) HomeForUser(name string) string {
 	if i, _ := installerOf(v); !i.setsHome {
 		return ""
 	}
@@ -111,8 +111,8 @@ func HomeForUser(v View, name string) string {
 
 // undoneHome finds a user whose home is not the data directory. usermod refuses while the user has a process.
 func (i installer) undoneHome(v View, name, dataDir string) []UndoneValue {
-	user := LayoutOn(v, name).User
-	home := homeIn(HostOrZero(v, name).Facts.Files[Passwd].Content, user)
+	user := v.LayoutOn(name).User
+	home := homeIn(v.HostOrZero(name).Facts.Files[Passwd].Content, user)
 	if !i.setsHome || home == "" || dataDir == "" || path.Clean(home) == dataDir {
 		return nil
 	}
@@ -141,7 +141,7 @@ func homeIn(passwd []byte, user string) string {
 // a data directory to which the data has not moved yet.
 func UnmovedData(v View) []UndoneValue {
 	return undoneOnEachHost(v, func(i installer, v View, h inventory.Host) (all []UndoneValue) {
-		for _, c := range PendingChangesOf(v, varname.Data) {
+		for _, c := range v.PendingChangesOf(varname.Data) {
 			if c.Host == h.Name && i.dataDirOn(h) == c.Wanted {
 				all = append(all, UndoneValue{
 					Host:     h.Name,
@@ -158,7 +158,7 @@ func UnmovedData(v View) []UndoneValue {
 
 // UndoneBinary returns the danger to a version of etcd on a host whose package has another one.
 func UndoneBinary(v View, name, version string) []UndoneValue {
-	pkg, binary := HostOrZero(v, name).Facts.EtcdPackage, LayoutOn(v, name).Binary
+	pkg, binary := v.HostOrZero(name).Facts.EtcdPackage, v.LayoutOn(name).Binary
 	if pkg.Name == "" || version == "" || IsOffered(version, []string{pkg.Version}) {
 		return nil
 	}

@@ -39,7 +39,7 @@ const AutobaseGroup = "etcd_cluster"
 
 var installers = []installer{{
 	playbook:     "Pigsty's playbook etcd.yml",
-	installed:    IsPigstySite,
+	installed:    View.IsPigstySite,
 	dataVariable: varname.Data,
 	dataDir:      config.DefaultDataDir,
 	hasPorts:     true,
@@ -51,13 +51,13 @@ var installers = []installer{{
 }, {
 	playbook: "autobase's playbook",
 	installed: func(v View) bool {
-		l := LayoutOn(v, AnyHost)
+		l := v.LayoutOn(AnyHost)
 		return v.Wanted.Name == AutobaseGroup && l.Conf == config.ConfPath && l.Form == config.Env
 	},
 	dataVariable: "etcd_data_dir",
 	dataDir:      "/var/lib/etcd",
 	name: func(v View, h inventory.Host) string {
-		short, _, _ := strings.Cut(HostOrZero(v, h.Name).Facts.System.Hostname, ".")
+		short, _, _ := strings.Cut(v.HostOrZero(h.Name).Facts.System.Hostname, ".")
 		return short
 	},
 	ignores: []string{varname.ElectionTimeout, varname.HeartbeatInterval, varname.QuotaBackendBytes, varname.ExtraConfig},
@@ -72,7 +72,7 @@ var installers = []installer{{
 	installsBinary: true,
 }, {
 	playbook:     "kubespray's playbook",
-	installed:    func(v View) bool { return LayoutOn(v, AnyHost).Conf == "/etc/etcd.env" },
+	installed:    func(v View) bool { return v.LayoutOn(AnyHost).Conf == "/etc/etcd.env" },
 	dataVariable: "etcd_data_dir",
 	dataDir:      "/var/lib/etcd",
 	name:         func(View, inventory.Host) string { return "" },
@@ -91,20 +91,20 @@ func installerOf(v View) (installer, bool) {
 }
 
 // HasInstaller reports whether the members have the layout of a tool that rewrites their configurations.
-func HasInstaller(v View) bool {
+func (v View) HasInstaller() bool {
 	_, found := installerOf(v)
 	return found
 }
 
 // HowToKeepLogins says what keeps the installer from removing the logins of Patroni and vip-manager.
-func HowToKeepLogins(v View) string {
+func (v View) HowToKeepLogins() string {
 	i, _ := installerOf(v)
 	return cmp.Or(i.keepsLogins, "if a tool writes those files, have it write the user and "+varname.ClientPassword+
 		" as etcd3.username and etcd3.password, and as etcd-user and etcd-password")
 }
 
 // InstallerNeedsWithAuth says which parts of the installer fail once authentication is enabled, or returns "".
-func InstallerNeedsWithAuth(v View) string {
+func (v View) InstallerNeedsWithAuth() string {
 	i, _ := installerOf(v)
 	return i.lacksLogin
 }
@@ -120,9 +120,9 @@ type UndoneValue struct {
 // each binary with its package.
 func UndoneValues(v View) []UndoneValue {
 	all := undoneOnEachHost(v, installer.undoneOn)
-	for _, m := range MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		name := v.HostOf(m)
-		all = append(all, UndoneBinary(v, name, HostOrZero(v, name).Facts.Etcd.Version)...)
+		all = append(all, UndoneBinary(v, name, v.HostOrZero(name).Facts.Etcd.Version)...)
 	}
 	return all
 }
@@ -197,7 +197,7 @@ func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
 	all = append(all, i.undoneWAL(v, h.Name, w.DataDir, w.WAL.Path)...)
 	all = append(all, i.undoneHome(v, h.Name, w.DataDir)...)
 	if h.Name == v.Wanted.Hosts[0].Name {
-		all = slices.Concat(all, UnsharableCert(v, h.Name), MissingCAKey(v, h.Name))
+		all = slices.Concat(all, v.UnsharableCert(h.Name), MissingCAKey(v, h.Name))
 	}
 	if written := i.name(v, h); written != "" && written != w.Name {
 		add(varname.MemberName, "rename the member", fmt.Sprintf("%s would become %s%s", w.Name, written, i.nameMatters),
@@ -218,11 +218,11 @@ func (i installer) describe(change, name, consequence string) string {
 // undoneWAL returns the danger to a WAL that member/wal in a data directory does not lead to.
 func (i installer) undoneWAL(v View, name, dataDir, wal string) []UndoneValue {
 	link := member.DefaultWALDir(dataDir)
-	if wal == "" || RealPath(v, name, link) == RealPath(v, name, wal) || CheckReadableOn(v, name, dataDir) != nil {
+	if wal == "" || v.RealPath(name, link) == v.RealPath(name, wal) || CheckReadableOn(v, name, dataDir) != nil {
 		return nil
 	}
 	start := "without its WAL"
-	if HostOrZero(v, name).Facts.Dirs[link].WAL {
+	if v.HostOrZero(name).Facts.Dirs[link].WAL {
 		start = "with an outdated WAL"
 	}
 	consequence := fmt.Sprintf("the member would start %s, because %s is no link to %s", start, link, wal)

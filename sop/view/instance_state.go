@@ -9,7 +9,7 @@ import (
 )
 
 // InstanceState says what a PostgreSQL instance is doing.
-func InstanceState(v View, h HostView, i clients.PatroniInstance) activity.State {
+func (v View) InstanceState(h HostView, i clients.PatroniInstance) activity.State {
 	if !h.Reachable() {
 		return activity.State{Activity: activity.Unknown, Evidence: "its host was not inspected"}
 	}
@@ -17,15 +17,15 @@ func InstanceState(v View, h HostView, i clients.PatroniInstance) activity.State
 }
 
 // PostgresStateOn is InstanceState for the instance that etcdrill manages on a host.
-func PostgresStateOn(v View, name string) activity.State {
-	h := HostOrZero(v, name)
-	return InstanceState(v, h, ManagedPatroni(h))
+func (v View) PostgresStateOn(name string) activity.State {
+	h := v.HostOrZero(name)
+	return v.InstanceState(h, h.ManagedPatroni())
 }
 
 // InstanceSources collects what an observation has read about an instance.
 func InstanceSources(v View, h HostView, i clients.PatroniInstance) activity.Sources {
 	s := activity.Sources{
-		PatroniRuns: RunsClient(h, i.Client),
+		PatroniRuns: h.RunsClient(i.Client),
 		Clock:       h.Facts.Clock,
 		Processes:   h.PostgresProcesses[i.Path],
 	}

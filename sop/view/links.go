@@ -13,7 +13,7 @@ func (l PeerLink) isInactive(v View, end int) bool {
 
 // DialResult returns the error of the TCP connection from one end of a link, if it could be tried.
 func (l PeerLink) DialResult(v View, end int) (problem string, tried bool) {
-	problem, tried = HostOrZero(v, l[end]).Facts.Dials[WithoutScheme(v.PeerURL(l[1-end]))]
+	problem, tried = v.HostOrZero(l[end]).Facts.Dials[WithoutScheme(v.PeerURL(l[1-end]))]
 	return problem, tried && !HostFailedWith(problem, failedNoDialTool)
 }
 
@@ -27,8 +27,8 @@ func VoterLinks(v View) (all []PeerLink) {
 	if !v.Examined {
 		return nil
 	}
-	voters := MemberStatesWhere(v, func(s MemberState) bool {
-		return s.Alive && !s.Member.Learner && CountsForQuorum(v, s.Member) && !s.HasWrongPeerURL(v) && v.LookAt(s.Host).MemberID == s.Member.ID
+	voters := v.MemberStatesWhere(func(s MemberState) bool {
+		return s.Alive && !s.Member.Learner && v.CountsForQuorum(s.Member) && !s.HasWrongPeerURL(v) && v.LookAt(s.Host).MemberID == s.Member.ID
 	})
 	for i, a := range voters {
 		for _, b := range voters[i+1:] {
@@ -40,14 +40,14 @@ func VoterLinks(v View) (all []PeerLink) {
 
 // SuspectLinks returns the links with any sign of a failure. Both kinds of evidence are needed:
 // etcd keeps a peer active while a firewall drops its packets, and TCP shows no TLS error.
-func SuspectLinks(v View) []PeerLink {
+func (v View) SuspectLinks() []PeerLink {
 	return slices.DeleteFunc(VoterLinks(v), func(l PeerLink) bool { return !l.isInactive(v, 0) && !l.isInactive(v, 1) && !l.hasFailedDial(v) })
 }
 
 // BrokenLinks returns the suspect links that the other end or a failed connection confirms. One
 // failed request can leave a peer marked as inactive while its streams work.
-func BrokenLinks(v View) []PeerLink {
-	return slices.DeleteFunc(SuspectLinks(v), func(l PeerLink) bool { return l.isInactive(v, 0) != l.isInactive(v, 1) && !l.hasFailedDial(v) })
+func (v View) BrokenLinks() []PeerLink {
+	return slices.DeleteFunc(v.SuspectLinks(), func(l PeerLink) bool { return l.isInactive(v, 0) != l.isInactive(v, 1) && !l.hasFailedDial(v) })
 }
 
 // FailureTolerance returns how many voters may fail, whichever they are, so that one of the rest
@@ -74,6 +74,6 @@ func CanLead(name string, voters []string, broken []PeerLink, quorum int) bool {
 }
 
 // HasEtcdProcess reports whether etcd's unit on a host has a process, which may still be starting.
-func HasEtcdProcess(v View, name string) bool {
-	return HostOrZero(v, name).Facts.Units[UnitName(v, name)].PID != 0
+func (v View) HasEtcdProcess(name string) bool {
+	return v.HostOrZero(name).Facts.Units[v.UnitName(name)].PID != 0
 }

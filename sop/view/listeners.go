@@ -26,12 +26,12 @@ type Listener struct {
 const listenClientURLs = "listen-client-urls"
 
 // ClientListener returns where the member on a host would listen for clients with some settings.
-func ClientListener(v View, name string, c settings.Config) Listener {
+func (v View) ClientListener(name string, c settings.Config) Listener {
 	return newListener(name, c, listenClientURLs, "http://localhost:2379", v.ClientURL(name))
 }
 
 // PeerListener is ClientListener for the other members.
-func PeerListener(v View, name string, c settings.Config) Listener {
+func (v View) PeerListener(name string, c settings.Config) Listener {
 	return newListener(name, c, "listen-peer-urls", "http://localhost:2380", v.PeerURL(name))
 }
 
@@ -70,7 +70,7 @@ func (l Listener) isDirect() bool {
 
 func (l Listener) answersOnOtherPort(v View) bool {
 	return slices.ContainsFunc(member.UnadvertisedURLs(InstallationOn(v, l.host).Next.Values), func(listen string) bool {
-		reply := HostOrZero(v, l.host).Facts.HTTP[listen+member.VersionPage]
+		reply := v.HostOrZero(l.host).Facts.HTTP[listen+member.VersionPage]
 		demandsCertificate := HostFailedWith(reply.Problem, FailedTLSAlert)
 		return slices.Contains(l.URLs, listen) && (reply.Status == 200 || demandsCertificate)
 	})
@@ -88,19 +88,19 @@ func (l Listener) worksForOtherMember(v View) bool {
 
 // MayBeProxied reports whether a member answers, the URLs that it listens on now are unknown, and no
 // member is configured to listen at its client URL.
-func MayBeProxied(v View, s MemberState) bool {
+func (v View) MayBeProxied(s MemberState) bool {
 	_, known := StartSetting(v, s.Host, listenClientURLs)
 	return s.Alive && !known && !slices.ContainsFunc(v.LivingVoters(), func(m Member) bool {
-		return ClientListener(v, v.HostOf(m), InstallationOn(v, v.HostOf(m)).Next).isDirect()
+		return v.ClientListener(v.HostOf(m), InstallationOn(v, v.HostOf(m)).Next).isDirect()
 	})
 }
 
 // StartSetting returns the value of a setting that the running etcd on a host has started with.
 func StartSetting(v View, name, key string) (value string, known bool) {
 	in := InstallationOn(v, name)
-	isEdited := IsNewerThanProcess(v, name, in.Conf)
+	isEdited := v.IsNewerThanProcess(name, in.Conf)
 	if in.Running == nil {
-		return in.Next.Values[key], HostOrZero(v, name).Reachable() && !isEdited
+		return in.Next.Values[key], v.HostOrZero(name).Reachable() && !isEdited
 	}
 	// Of an edited file, these are the settings in its kept copy. That may have been made after the edit.
 	isLateCopy := in.Form == config.YAML && isEdited && maps.Equal(in.Running.Values, in.Next.Values)

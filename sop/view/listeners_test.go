@@ -20,7 +20,7 @@ func wantsPort4001(n *Node) { n.Installation.Wanted.ClientURL = "https://" + n.N
 
 func TestWhetherAMemberKeepsServing(t *testing.T) {
 	row := onC(t, func(v view.View, name string) bool {
-		return view.ClientListener(v, name, view.InstallationOn(v, name).Next).KeepsServing(v)
+		return v.ClientListener(name, view.InstallationOn(v, name).Next).KeepsServing(v)
 	})
 	edited := func(url string) *Site { return New().Set(listenClient, url, C).With(editedConfig, C) }
 	replies := func(r host.Reply) func(*Node) { return func(n *Node) { n.Facts.HTTP[behindProxy+"/version"] = r } }
@@ -38,7 +38,7 @@ func TestWhetherAMemberKeepsServing(t *testing.T) {
 	row("that one was edited too", edited(behindProxy).Set(listenClient, behindProxy, B).With(editedConfig, B), false)
 	row("a default proves nothing", edited("").Set(listenClient, "", B), false)
 
-	row = RowsOn(t, C, view.MayBeProxied)
+	row = RowsOn(t, C, view.View.MayBeProxied)
 	row("all members may be behind proxies", edited("").Set(listenClient, behindProxy), true)
 	row("the others are not", edited(behindProxy), false)
 	row("its listeners are known", New().Set(listenClient, behindProxy), false)

@@ -81,7 +81,7 @@ func OwnedFileOn(v View, name string, f File) config.OwnedFile {
 		}
 		o.Secret = in.Form != config.YAML // it may have other programs' variables
 	}
-	files := HostOrZero(v, name).Facts.Files
+	files := v.HostOrZero(name).Facts.Files
 	own := files[o.Path]
 	if !own.Exists {
 		own = files[config.KeptPath(o.Path)]
@@ -107,13 +107,13 @@ func IsClosedTo(user string, f host.File) bool {
 }
 
 // ConfIsClosedToEtcd reports whether etcd cannot read its configuration file. systemd reads the other forms as root.
-func ConfIsClosedToEtcd(v View, name string) bool {
-	l := LayoutOn(v, name)
-	return l.Form == config.YAML && IsClosedTo(l.User, HostOrZero(v, name).Facts.Files[l.Conf])
+func (v View) ConfIsClosedToEtcd(name string) bool {
+	l := v.LayoutOn(name)
+	return l.Form == config.YAML && IsClosedTo(l.User, v.HostOrZero(name).Facts.Files[l.Conf])
 }
 
 // ConfName names a member's configuration in a step's title.
-func ConfName(v View, name string) string { return cmp.Or(CustomPath(v, name, Conf), string(Conf)) }
+func (v View) ConfName(name string) string { return cmp.Or(v.CustomPath(name, Conf), string(Conf)) }
 
 // LocalOwner translates a user or group of a template. Only root and etcd's user are known
 // to exist on another host.
@@ -125,7 +125,7 @@ func LocalOwner(in *member.Installation, name, owner string) string {
 }
 
 // CustomPath returns a file's path if it differs from the path in Pigsty's layout, and "" otherwise.
-func CustomPath(v View, name string, f File) string {
+func (v View) CustomPath(name string, f File) string {
 	if p := OwnedFileOn(v, name, f).Path; p != f.Path() {
 		return p
 	}

@@ -1,7 +1,7 @@
 package view
 
 // IsMemberHost reports whether the inventory's group or the member list has a host.
-func IsMemberHost(v View, name string) bool {
+func (v View) IsMemberHost(name string) bool {
 	_, isWanted := v.Wanted.Host(name)
 	_, isListed := MemberOnHost(v, name)
 	return isWanted || isListed

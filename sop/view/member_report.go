@@ -86,7 +86,7 @@ func (l Look) Answers() bool { return l.Problem == "" }
 
 // HasCorruptAlarm reports whether the member reports a CORRUPT alarm, during which it serves no
 // clients.
-func HasCorruptAlarm(l Look) bool {
+func (l Look) HasCorruptAlarm() bool {
 	return slices.ContainsFunc(l.Alarms, func(a string) bool { return ParseAlarm(a).Kind == "CORRUPT" })
 }
 
@@ -178,7 +178,7 @@ func (v View) LookAt(name string) Look {
 			continue
 		}
 		if !l.Answers() {
-			if direct := v.reportAtURL(DirectClientURL(v, v.Spec(name))); direct.Endpoint != "" {
+			if direct := v.reportAtURL(v.DirectClientURL(v.Spec(name))); direct.Endpoint != "" {
 				return direct
 			}
 		}
@@ -240,7 +240,7 @@ func (v View) reportAtURL(endpoint string) Look {
 }
 
 // FirstAuthRejection returns the answer of the first member that rejects our user, or nil.
-func FirstAuthRejection(v View) *Look {
+func (v View) FirstAuthRejection() *Look {
 	if i := slices.IndexFunc(v.Looks, func(l Look) bool { return l.Denied != "" }); i >= 0 {
 		return &v.Looks[i]
 	}
@@ -276,4 +276,4 @@ func ReportOn(v View, name string) Look {
 }
 
 // HealthIn returns the metrics in a member's report; nil if they were not queried or not reported.
-func HealthIn(l Look) *etcdclient.Health { return l.ReportedHealth }
+func (l Look) HealthIn() *etcdclient.Health { return l.ReportedHealth }

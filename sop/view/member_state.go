@@ -43,7 +43,7 @@ type MemberState struct {
 }
 
 // MemberStates returns the state of each host of the inventory.
-func MemberStates(v View) []MemberState {
+func (v View) MemberStates() []MemberState {
 	var all []MemberState
 	for _, h := range v.Wanted.Hosts {
 		all = append(all, MemberStateOn(v, h.Name))
@@ -55,14 +55,14 @@ func MemberStates(v View) []MemberState {
 // unit, its data, and why it crashed.
 func MemberStateOn(v View, name string) MemberState {
 	hv, seen := v.Host(name)
-	s := MemberState{Host: name, Reachable: seen && hv.Reachable(), Unit: hv.Facts.Units[UnitName(v, name)], Report: v.LookAt(name)}
+	s := MemberState{Host: name, Reachable: seen && hv.Reachable(), Unit: hv.Facts.Units[v.UnitName(name)], Report: v.LookAt(name)}
 	s.Member, s.Listed = MemberOnHost(v, name)
 	if s.Alive = s.Listed && v.Alive(s.Member); s.Alive {
 		s.Report = v.LookOf(s.Member.ID)
 	}
 	s.Data, s.Owner = v.dataStateOn(s)
 	if !s.Report.Answers() && s.Reachable {
-		s.Crash = CrashFromLog(s.Unit, hv.Facts.Journals[UnitName(v, name)])
+		s.Crash = CrashFromLog(s.Unit, hv.Facts.Journals[v.UnitName(name)])
 		if s.ChangedFile = fileChangedSinceCrash(v, s); s.ChangedFile != "" {
 			s.FormerCrash, s.Crash = s.Crash, Crash{}
 		} else if s.CauseGone = whyCauseIsGone(v, s); s.CauseGone != "" {
@@ -105,7 +105,7 @@ func (v View) dataStateOn(s MemberState) (dataState, Identity) {
 	who := Identity{Member: s.Report.MemberID, Cluster: s.Report.ClusterID}
 	var stored copies.Copy // only the WAL of a member that is down can show its removal
 	if !s.Report.Answers() {
-		facts, spec := HostOrZero(v, s.Host).Facts, v.Spec(s.Host)
+		facts, spec := v.HostOrZero(s.Host).Facts, v.Spec(s.Host)
 		unreadable := func(dir string) bool { return facts.Dirs[dir].Problem != "" }
 		if !s.Reachable || slices.ContainsFunc(DataDirs(spec), unreadable) {
 			return DataUnknown, Identity{}
@@ -121,7 +121,7 @@ func (v View) dataStateOn(s MemberState) (dataState, Identity) {
 		}
 		stored, _ = CopyOn(v, s.Host)
 	}
-	switch own := OwnClusterID(v); {
+	switch own := v.OwnClusterID(); {
 	case own != 0 && who.Cluster != own:
 		return DataForeign, who
 	case stored.Removed, v.Linear && (!s.Listed || who.Member != s.Member.ID), s.Listed && !s.Member.Started() && who.Member != s.Member.ID:
@@ -138,7 +138,7 @@ func (s MemberState) IsExpected(v View) bool {
 
 // RunsWithDefaults reports whether the unit runs an etcd without the member's settings.
 func (s MemberState) RunsWithDefaults(v View) bool {
-	return !s.Alive && s.Report.Denied == "" && InstallationOn(v, s.Host).RunsWithDefaults() && ClusterSize(v) > 1
+	return !s.Alive && s.Report.Denied == "" && InstallationOn(v, s.Host).RunsWithDefaults() && v.ClusterSize() > 1
 }
 
 // HasLostData reports whether the member cannot come back with the data that it has.
@@ -175,7 +175,7 @@ func URLChanges(v View, name string) []config.URLChange {
 		if isAheadOfMemberList(v, name, conf, c) {
 			return true
 		}
-		return works && !c.Peer && (c.Key != listenClientURLs || ClientListener(v, name, InstallationOn(v, name).Next).KeepsServing(v))
+		return works && !c.Peer && (c.Key != listenClientURLs || v.ClientListener(name, InstallationOn(v, name).Next).KeepsServing(v))
 	})
 }
 
@@ -221,7 +221,7 @@ func (s MemberState) VotersMissingClientURL(v View) (names []string) {
 // ConfigProblem says why etcd cannot use the configuration file of a host; empty if it
 // can, or if the file cannot be read from here.
 func ConfigProblem(v View, s MemberState) string {
-	hv, path := HostOrZero(v, s.Host), LayoutOn(v, s.Host).Conf
+	hv, path := v.HostOrZero(s.Host), v.LayoutOn(s.Host).Conf
 	f, asked := hv.Facts.Files[path]
 	switch _, err := InstallationOn(v, hv.Name).Configured(); {
 	case !asked || f.Problem != "" || hv.FoundInstallation != nil && hv.FoundInstallation.Opaque:
@@ -245,8 +245,8 @@ func JoinHosts(states []MemberState) string {
 }
 
 // MemberStatesWhere returns the states of the inventory's hosts that satisfy keep.
-func MemberStatesWhere(v View, keep func(MemberState) bool) []MemberState {
-	return slices.DeleteFunc(MemberStates(v), func(s MemberState) bool { return !keep(s) })
+func (v View) MemberStatesWhere(keep func(MemberState) bool) []MemberState {
+	return slices.DeleteFunc(v.MemberStates(), func(s MemberState) bool { return !keep(s) })
 }
 
 // AwaitsStart reports whether the unit is stopped, or has not been started with its changed files yet.
@@ -263,7 +263,7 @@ func (s MemberState) WaitsForQuorum() bool {
 }
 
 // ReportsOnlyNoLeader reports whether the member has no leader, and says no more without a login.
-func (s MemberState) ReportsOnlyNoLeader() bool { return FailedWith(s.Report, FailedNoLeader) }
+func (s MemberState) ReportsOnlyNoLeader() bool { return s.Report.FailedWith(FailedNoLeader) }
 
 // WorksAsListed reports whether the member answers, and is configured for the peer URL
 // that the member list has.
@@ -275,18 +275,18 @@ func (s MemberState) WorksAsListed(v View) bool {
 // isAloneAtNewAddress reports whether a member has left its peer address, and no peer shows that the address works.
 func (s MemberState) isAloneAtNewAddress(v View) bool {
 	hasPeers := v.Linear && len(v.Members) > 1
-	return !hasPeers && HasLeftPeerAddress(v, s.Host)
+	return !hasPeers && v.HasLeftPeerAddress(s.Host)
 }
 
 // HasUnexplainedCrash reports whether the member exits at each start, and neither its log nor
 // its files show a cause that can be repaired in place.
-func HasUnexplainedCrash(v View, s MemberState) bool {
+func (v View) HasUnexplainedCrash(s MemberState) bool {
 	return s.Crash.Kind == CrashOther && s.Crash.Line != "" && s.Data == DataOwn && !s.HasWrongPeerURL(v) &&
 		BinaryProblem(v, s.Host) == "" && ConfigProblem(v, s) == "" && len(URLChanges(v, s.Host)) == 0 && CertProblem(v, s.Host) == nil && TrustProblem(v, s.Host) == nil
 }
 
 // ServesOtherCluster reports whether a host runs a member of another cluster that has more members.
-func ServesOtherCluster(v View, s MemberState) bool {
+func (v View) ServesOtherCluster(s MemberState) bool {
 	return s.Data == DataForeign && s.Report.Answers() && slices.ContainsFunc(s.Report.Members, func(m Member) bool {
 		_, ours := v.Wanted.Host(v.HostOf(m))
 		return !ours && m.ID != s.Report.MemberID // it is on this host, whatever its peer URL says

@@ -94,7 +94,7 @@ func TestStateOfAMember(t *testing.T) {
 	row("unless its file was repaired", repaired().With(betweenStarts, C), true)
 	row("and has not been read yet", repaired(), false)
 
-	row = RowsOn(t, C, view.ServesOtherCluster)
+	row = RowsOn(t, C, view.View.ServesOtherCluster)
 	row("another cluster has more members", New().Foreign(C).With(lists(9, movedURL), C), true)
 	row("they are on our hosts", New().Foreign(C).With(lists(9, PeerURL(B)), C), false)
 	row("it lists only itself", New().Foreign(C).With(lists(0xf3, movedURL), C), false)

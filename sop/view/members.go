@@ -26,10 +26,10 @@ func (m Member) Started() bool { return m.Name != "" }
 
 // IsJoining reports whether the member is a learner or has never started. Its addition must be
 // finished or canceled.
-func IsJoining(m Member) bool { return m.Learner || !m.Started() }
+func (m Member) IsJoining() bool { return m.Learner || !m.Started() }
 
 // SharesName reports whether another member has published the same name. etcd allows that.
-func SharesName(v View, m Member) bool {
+func (v View) SharesName(m Member) bool {
 	return m.Name != "" && slices.ContainsFunc(v.Members, func(o Member) bool { return o.ID != m.ID && o.Name == m.Name })
 }
 
@@ -103,7 +103,7 @@ func (v View) ByID(id uint64) (Member, bool) {
 // Alive reports whether a member answers now, as a member of this cluster.
 func (v View) Alive(m Member) bool {
 	l := v.LookOf(m.ID)
-	return l.MemberID == m.ID && IsOwnAnswer(v, l)
+	return l.MemberID == m.ID && v.IsOwnAnswer(l)
 }
 
 // Voters are the members with a vote, in the order of their IDs.
@@ -187,7 +187,7 @@ func (v View) IDs() []uint64 {
 
 // MembersByHost returns the members sorted by host. The member list is ordered by ID, and IDs differ
 // in each new cluster.
-func MembersByHost(v View) []Member {
+func (v View) MembersByHost() []Member {
 	all := slices.Clone(v.Members)
 	slices.SortFunc(all, func(a, b Member) int { return strings.Compare(v.HostOf(a), v.HostOf(b)) })
 	return all
@@ -267,14 +267,14 @@ func MatchesID(word string, id uint64) bool {
 }
 
 // IsServingVoter reports whether the member on a host responds and is a voter.
-func IsServingVoter(v View, name string) bool {
+func (v View) IsServingVoter(name string) bool {
 	m, listed := v.At(name)
 	return listed && !m.Learner && v.Alive(m)
 }
 
 // NeverServed reports whether m is a founding member that has never served. Such a member has
 // its name from initial-cluster, and no client URL.
-func NeverServed(m Member) bool { return m.Started() && len(m.ClientURLs) == 0 }
+func (m Member) NeverServed() bool { return m.Started() && len(m.ClientURLs) == 0 }
 
 // CompareMemberIDs orders members by ascending ID, for slices.SortFunc.
 func CompareMemberIDs(a, b Member) int { return cmp.Compare(a.ID, b.ID) }

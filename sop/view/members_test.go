@@ -42,7 +42,7 @@ func TestLeader(t *testing.T) {
 	row("the third has a leader in a later term", New().With(inTerm(9), C), false)
 	row("a learner has no vote", Voters(4).Learner(D).Stop(B, C), false)
 
-	row = Rows(t, view.AllMembersServe)
+	row = Rows(t, view.View.AllMembersServe)
 	row("all serve", New(), true)
 	row("no quorum has confirmed that", New().Unconfirmed(), false)
 	row("one has no leader", New().Partition(C), false)
@@ -52,7 +52,7 @@ func TestLeader(t *testing.T) {
 }
 
 func TestWhoCountsForTheQuorum(t *testing.T) {
-	row := Rows(t, func(v view.View) bool { return view.IsPartitioned(v, v.Members[2]) })
+	row := Rows(t, func(v view.View) bool { return v.IsPartitioned(v.Members[2]) })
 	row("it alone has no leader", New().Partition(C), true)
 	row("nor had it a second ago", New().Partition(C).Earlier(New().Partition(C)), true)
 	row("it had one then", New().Partition(C).Earlier(New()), false)
@@ -66,7 +66,7 @@ func TestWhoCountsForTheQuorum(t *testing.T) {
 	votes("so is one whose host answers as another", New().With(answersAs(9), C), view.Votes{Voters: 3, Dead: 1})
 	votes("a stopped learner is not", New().Learner(C).Stop(C), view.Votes{Voters: 2})
 
-	row = onC(t, view.IsServingVoter)
+	row = onC(t, view.View.IsServingVoter)
 	row("a voter serves", New(), true)
 	row("a learner is none", New().Learner(C), false)
 	row("nor a stopped voter", New().Stop(C), false)
@@ -81,17 +81,17 @@ func TestWhoCountsForTheQuorum(t *testing.T) {
 }
 
 func TestEntriesOfTheMemberList(t *testing.T) {
-	row := Rows(t, func(v view.View) bool { return view.IsJoining(v.Members[2]) })
+	row := Rows(t, func(v view.View) bool { return v.Members[2].IsJoining() })
 	row("a learner is joining", New().Learner(C), true)
 	row("so is a voter that has never started", New().Unstarted(C), true)
 	row("a stopped voter is not", New().Stop(C), false)
 
-	row = Rows(t, func(v view.View) bool { return view.SharesName(v, v.Members[2]) })
+	row = Rows(t, func(v view.View) bool { return v.SharesName(v.Members[2]) })
 	row("each has its own name", New(), false)
 	row("two share one", New().With(func(n *Node) { n.Entry.Name = "etcd-1" }, C), true)
 	row("two have none", New().Unstarted(B, C), false)
 
-	row = Rows(t, func(v view.View) bool { return view.NeverServed(v.Members[2]) })
+	row = Rows(t, func(v view.View) bool { return v.Members[2].NeverServed() })
 	row("a founding member has no client URL", New().Unpublished(C), true)
 	row("a member was only added", New().Unstarted(C), false)
 
@@ -131,7 +131,7 @@ func TestLinks(t *testing.T) {
 	row("one is listed at another address", examined().ListedAt(C, movedURL), 1)
 
 	type links struct{ suspect, broken int }
-	state := Rows(t, func(v view.View) links { return links{len(view.SuspectLinks(v)), len(view.BrokenLinks(v))} })
+	state := Rows(t, func(v view.View) links { return links{len(v.SuspectLinks()), len(v.BrokenLinks())} })
 	state("all is well", examined().With(seesOnly(1, 2, 3)).Dial(B, "", C), links{})
 	state("one end reports its peer as inactive", examined().With(seesOnly(1), B), links{suspect: 1})
 	state("the other end does", examined().With(seesOnly(1), C), links{suspect: 1})
@@ -140,7 +140,7 @@ func TestLinks(t *testing.T) {
 	state("so, and one end has noticed", examined().Dial(B, TimedOut, C).With(seesOnly(1), B), links{1, 1})
 	state("the host has nothing to dial with", examined().Dial(B, "neither bash nor curl", C), links{})
 
-	row = Rows(t, view.SpareVoters)
+	row = Rows(t, view.View.SpareVoters)
 	row("one of three may fail", examined(), 1)
 	row("not with a broken link", examined().Dial(B, TimedOut, C), 0)
 }

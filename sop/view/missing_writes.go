@@ -8,7 +8,7 @@ import (
 )
 
 // WritesCheckOf returns the result for a host, which is zero if there was nothing to compare.
-func WritesCheckOf(v View, name string) WritesCheck {
+func (v View) WritesCheckOf(name string) WritesCheck {
 	if v.Survey == nil {
 		return WritesCheck{}
 	}
@@ -17,7 +17,7 @@ func WritesCheckOf(v View, name string) WritesCheck {
 
 // MissingWrites names the writes that the database on a host has and the cluster lacks, or returns "".
 func MissingWrites(v View, name string) string {
-	missing := WritesCheckOf(v, name).Missing
+	missing := v.WritesCheckOf(name).Missing
 	if missing == 0 {
 		return ""
 	}

@@ -50,7 +50,7 @@ type OldMemberSearch struct {
 }
 
 // MayHaveOldMember reports whether a host is neither in the group nor in the member list.
-func MayHaveOldMember(v View, name string) bool {
+func (v View) MayHaveOldMember(name string) bool {
 	_, isListed := v.At(name)
 	return !isListed && !isInInventory(v, name)
 }
@@ -62,10 +62,10 @@ func OldMemberOn(v View, name string) (OldMember, bool) {
 			return m, true
 		}
 	}
-	if !HostOrZero(v, name).Reachable() {
+	if !v.HostOrZero(name).Reachable() {
 		return OldMember{}, false
 	}
-	return IdentifyOldMember(v, name, DiscoveryOn(v, name), ReportOn(v, name))
+	return IdentifyOldMember(v, name, v.DiscoveryOn(name), ReportOn(v, name))
 }
 
 // IdentifyOldMember decides by a host's installation, which may be nil, and by the answer at its client URL.
@@ -79,17 +79,17 @@ func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldM
 		if m.Cluster == 0 && m.Runs {
 			m.Cluster = answer.ClusterID
 		}
-		serves, namesOurPeer = isReady(unit), found.NamesAnyPeer(WantedPeerURLs(v))
+		serves, namesOurPeer = isReady(unit), found.NamesAnyPeer(v.WantedPeerURLs())
 	}
 	record, wasLost := LostHostNamed(v, name)
-	if !MayHaveOldMember(v, name) || (!wasLost && !namesOurPeer) {
+	if !v.MayHaveOldMember(name) || (!wasLost && !namesOurPeer) {
 		return OldMember{}, false
 	}
 	wasReplaced := v.Admin.Restoring != nil && slices.Contains(v.Admin.Restoring.Former, m.Cluster)
 	switch m.Cluster {
 	case 0:
 		return m, serves
-	case OwnClusterID(v): // force-new-cluster keeps the ID; a member that was removed does not serve
+	case v.OwnClusterID(): // force-new-cluster keeps the ID; a member that was removed does not serve
 		return m, serves && v.Linear
 	}
 	// An ID alone proves nothing: a new cluster with the same token and addresses gets the same one.

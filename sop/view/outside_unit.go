@@ -9,8 +9,8 @@ import (
 // PIDOutsideUnit returns the process of a member that serves although its unit does not run it, or 0. A
 // stop or a restart of the unit has no effect on that process.
 func PIDOutsideUnit(v View, name string) int {
-	in, facts := InstallationOn(v, name), HostOrZero(v, name).Facts
-	unit, database := facts.Units[in.Unit], BackendPath(RealPath(v, name, in.DataDir))
+	in, facts := InstallationOn(v, name), v.HostOrZero(name).Facts
+	unit, database := facts.Units[in.Unit], BackendPath(v.RealPath(name, in.DataDir))
 	for _, p := range facts.Processes[member.Program] {
 		if p.Unit == in.Unit || p.PID == unit.PID {
 			continue

@@ -16,12 +16,12 @@ import (
 )
 
 // PatroniInstances returns every Patroni that was found on a host, running or stopped.
-func PatroniInstances(h HostView) []clients.PatroniInstance {
+func (h HostView) PatroniInstances() []clients.PatroniInstance {
 	return clients.PatroniInstances(h.Facts, h.FoundClients)
 }
 
 // ManagedPatroni returns the configuration of PatroniClient.
-func ManagedPatroni(h HostView) clients.PatroniInstance { return PatroniClient(h).Patroni(h.Facts) }
+func (h HostView) ManagedPatroni() clients.PatroniInstance { return h.PatroniClient().Patroni(h.Facts) }
 
 // InstanceURL returns the URL of a page of an instance's REST API, for a request from its own host. The
 // inventory gives what the instance's configuration does not.
@@ -40,7 +40,7 @@ func InstanceURL(v View, h HostView, i clients.PatroniInstance, page string) str
 		}
 	}
 	scheme := "http"
-	if i.REST.TLS || (listed.TLS && i.Client == PatroniClient(h)) {
+	if i.REST.TLS || (listed.TLS && i.Client == h.PatroniClient()) {
 		scheme = "https"
 	}
 	return scheme + "://" + net.JoinHostPort(address, port) + "/" + page
@@ -54,13 +54,13 @@ func InstanceStatus(v View, h HostView, i clients.PatroniInstance) (dcs.Report, 
 		return dcs.Report{}, cmp.Or(err, fmt.Errorf("Patroni on %s was not queried", h.Name))
 	}
 	m, err := statusAt(h, InstanceURL(v, h, i, "patroni"))
-	if err != nil || len(PatroniInstances(h)) < 2 {
+	if err != nil || len(h.PatroniInstances()) < 2 {
 		return m, err
 	}
 	differs := func(configured, reported string) bool {
 		return configured != "" && reported != "" && configured != reported
 	}
-	isGuessed := i.REST.Listen == "" && i.REST.Connect == "" && i.Client != PatroniClient(h)
+	isGuessed := i.REST.Listen == "" && i.REST.Connect == "" && i.Client != h.PatroniClient()
 	switch {
 	case differs(i.Scope, m.Scope) || differs(i.Name, m.Name):
 		return dcs.Report{}, fmt.Errorf("Patroni on %s (%s) does not answer: %s of %s has its address",
@@ -75,7 +75,7 @@ func InstanceStatus(v View, h HostView, i clients.PatroniInstance) (dcs.Report, 
 const LivenessPage = "liveness"
 
 // LoopHangs reports whether an instance says that its loop has not run for longer than its ttl allows.
-func LoopHangs(v View, h HostView, i clients.PatroniInstance) bool {
+func (v View) LoopHangs(h HostView, i clients.PatroniInstance) bool {
 	return h.Facts.HTTP[InstanceURL(v, h, i, LivenessPage)].Status == http.StatusServiceUnavailable
 }
 
@@ -95,10 +95,10 @@ func statusAt(h HostView, url string) (dcs.Report, error) {
 }
 
 // IsNotListening reports whether nothing listens at an address that is known to be an instance's.
-func IsNotListening(v View, h HostView, i clients.PatroniInstance) bool {
+func (v View) IsNotListening(h HostView, i clients.PatroniInstance) bool {
 	problem := strings.ToLower(h.Facts.HTTP[InstanceURL(v, h, i, "patroni")].Problem)
 	isRefused := textfmt.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
-	inventoryHasPort := IsPigstyPostgres(v, h.Name) && i.Client == PatroniClient(h)
+	inventoryHasPort := v.IsPigstyPostgres(h.Name) && i.Client == h.PatroniClient()
 	knowsPort := i.REST.Listen != "" || inventoryHasPort
 	return isRefused && knowsPort
 }

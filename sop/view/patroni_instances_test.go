@@ -21,8 +21,8 @@ func secondInstance(p *Patroni) {
 // lastInstance begins a table of a query about the last Patroni on C.
 func lastInstance[T any](t *testing.T, query func(view.View, view.HostView, clients.PatroniInstance) T) Row[T] {
 	return Rows(t, func(v view.View) T {
-		h := view.HostOrZero(v, C)
-		all := view.PatroniInstances(h)
+		h := v.HostOrZero(C)
+		all := h.PatroniInstances()
 		return query(v, h, all[len(all)-1])
 	})
 }
@@ -81,7 +81,7 @@ func TestPostgresHosts(t *testing.T) {
 	}
 
 	runs := lastInstance(t, func(_ view.View, h view.HostView, i clients.PatroniInstance) bool {
-		return view.RunsClient(h, i.Client)
+		return h.RunsClient(i.Client)
 	})
 	runs("its unit runs", New().Patroni("pg1", C), true)
 	runs("it is stopped", New().Patroni("pg1", C, Stopped), false)
@@ -97,12 +97,12 @@ func TestPostgresHosts(t *testing.T) {
 func TestWhatAScopeProbes(t *testing.T) {
 	type probes struct{ patroni, vipManager, member bool }
 	row := RowsOf(t, func(s view.Scope) probes {
-		return probes{view.ProbesClient(s, C, clients.Patroni), view.ProbesClient(s, C, clients.VIPManager), view.ProbesMember(s, A)}
+		return probes{view.ProbesClient(s, C, clients.Patroni), view.ProbesClient(s, C, clients.VIPManager), s.ProbesMember(A)}
 	})
 	row("nothing", view.Scope{}, probes{})
-	row("all clients against this member", view.ProbeClients(view.Scope{}, A), probes{true, true, true})
-	row("against another", view.ProbeClients(view.Scope{}, B), probes{true, true, false})
-	row("all vip-managers", view.ProbeVIPManagers(view.Scope{}), probes{false, true, true})
-	row("this host's", view.ProbeVIPManagers(view.Scope{Host: C}), probes{false, true, true})
-	row("another host's", view.ProbeVIPManagers(view.Scope{Host: B}), probes{false, false, true})
+	row("all clients against this member", view.Scope{}.ProbeClients(A), probes{true, true, true})
+	row("against another", view.Scope{}.ProbeClients(B), probes{true, true, false})
+	row("all vip-managers", view.Scope{}.ProbeVIPManagers(), probes{false, true, true})
+	row("this host's", view.Scope{Host: C}.ProbeVIPManagers(), probes{false, true, true})
+	row("another host's", view.Scope{Host: B}.ProbeVIPManagers(), probes{false, false, true})
 }

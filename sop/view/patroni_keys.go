@@ -49,9 +49,6 @@ type ScopeInstance struct {
 	SystemID string // "" if it has no database
 }
 
-// PatroniScopes returns the scopes that status has read because one of their instances fails, or none is known.
-func PatroniScopes(v View) []PatroniScope { return v.PatroniScopes }
-
 // ListedKeys are the keys in the namespaces of the known instances. Only status reads them.
 type ListedKeys struct {
 	Namespaces []string // the prefixes under which all keys were read
@@ -71,5 +68,5 @@ func PatroniKeysOf(v View, prefix string) dcs.Keys {
 	if paused, exists := PausedScopeOf(v, prefix); exists {
 		return paused.Keys
 	}
-	return LiveKeysOf(v, prefix)
+	return v.LiveKeysOf(prefix)
 }

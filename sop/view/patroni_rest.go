@@ -16,7 +16,7 @@ func PatroniQuestion(v View, h HostView, urls ...string) host.Question {
 	if !slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(url, "https://") }) {
 		return q
 	}
-	for _, i := range PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		credentials, root := i.REST.ReadCredentials(), InstanceURL(v, h, i, "")
 		for _, url := range urls {
 			_, hasCredentials := q.HTTPCredentials[url] // the instances that run come first
@@ -43,7 +43,7 @@ func RESTObstacleOf(v View, h HostView, i clients.PatroniInstance) (o RESTObstac
 	failedWith := func(kinds ...ConnFailure) bool {
 		return slices.ContainsFunc(kinds, func(kind ConnFailure) bool { return HostFailedWith(reply.Problem, kind) })
 	}
-	if reply.Status != 0 || i.Unreadable != nil || !RunsClient(h, i.Client) {
+	if reply.Status != 0 || i.Unreadable != nil || !h.RunsClient(i.Client) {
 		return o, false
 	}
 	o.Problem = textfmt.FirstLine(strings.TrimSpace(reply.Problem))

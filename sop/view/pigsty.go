@@ -7,14 +7,14 @@ import (
 
 // IsPigstySite reports whether the inventory numbers its members as Pigsty does, and the members have
 // Pigsty's layout. Only then does advice name Pigsty's playbooks.
-func IsPigstySite(v View) bool {
-	layout := LayoutOn(v, AnyHost)
+func (v View) IsPigstySite() bool {
+	layout := v.LayoutOn(AnyHost)
 	return v.Wanted.IsSet(varname.Seq) && layout.Conf == config.Pigsty().Conf && layout.Form == config.YAML
 }
 
 // OnPigstySite returns a text that is true only on a site of Pigsty, and "" elsewhere.
-func OnPigstySite(v View, text string) string {
-	if IsPigstySite(v) {
+func (v View) OnPigstySite(text string) string {
+	if v.IsPigstySite() {
 		return text
 	}
 	return ""

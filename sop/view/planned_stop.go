@@ -14,8 +14,8 @@ import (
 const stopRecordHeader = "# etcdrill stopCluster has stopped the cluster with this ID. startCluster removes this file.\n"
 
 // StopRecordPath returns where the record of a planned stop is on a host.
-func StopRecordPath(v View, name string) string {
-	return StopRecordBeside(LayoutOn(v, name).UnitPath())
+func (v View) StopRecordPath(name string) string {
+	return StopRecordBeside(v.LayoutOn(name).UnitPath())
 }
 
 // StopRecordBeside returns that path for a member's unit file. Every user can read that directory, unlike
@@ -30,9 +30,9 @@ func StopRecord(clusterID uint64) []byte { return []byte(stopRecordHeader + ID(c
 // HostsWithStopRecord returns the hosts on which a planned stop of this cluster is recorded. A record
 // of an earlier cluster does not count, and neither does a path that only root can read.
 func HostsWithStopRecord(v View) (names []string) {
-	id := StoredClusterID(v)
+	id := v.StoredClusterID()
 	for _, h := range v.Wanted.Hosts {
-		record := HostOrZero(v, h.Name).Facts.Files[StopRecordPath(v, h.Name)]
+		record := v.HostOrZero(h.Name).Facts.Files[v.StopRecordPath(h.Name)]
 		mayBeOfThisCluster := id == 0 || bytes.Equal(record.Content, StopRecord(id))
 		wasRead := bytes.HasPrefix(record.Content, []byte(stopRecordHeader))
 		if wasRead && mayBeOfThisCluster {
@@ -45,7 +45,7 @@ func HostsWithStopRecord(v View) (names []string) {
 // StopTime returns when the newest of those records was written, by its host's clock.
 func StopTime(v View) (newest time.Time) {
 	for _, name := range HostsWithStopRecord(v) {
-		if written := HostOrZero(v, name).Facts.Files[StopRecordPath(v, name)].Changed; written.After(newest) {
+		if written := v.HostOrZero(name).Facts.Files[v.StopRecordPath(name)].Changed; written.After(newest) {
 			newest = written
 		}
 	}
@@ -53,17 +53,17 @@ func StopTime(v View) (newest time.Time) {
 }
 
 // StoredClusterID is OwnClusterID, or else the one ID in the members' data. It is zero if there are several.
-func StoredClusterID(v View) uint64 {
+func (v View) StoredClusterID() uint64 {
 	var stored uint64
 	if ids := PresentClusters(v); len(ids) == 1 {
 		stored = ids[0]
 	}
-	return cmp.Or(OwnClusterID(v), stored)
+	return cmp.Or(v.OwnClusterID(), stored)
 }
 
 // LiveScopes returns the keys of every Patroni scope in the cluster, and whether all were read. See
 // Scope.ReadsLiveScopes.
-func LiveScopes(v View) (scopes []ScopeKeys, read bool) {
+func (v View) LiveScopes() (scopes []ScopeKeys, read bool) {
 	return v.recovery.live, v.recovery.liveRead && v.Focus == nil
 }
 

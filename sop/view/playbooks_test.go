@@ -29,7 +29,7 @@ func autobaseSite() *Site {
 }
 
 func TestWhichSitesHaveAnInstaller(t *testing.T) {
-	row := Rows(t, view.HasInstaller)
+	row := Rows(t, view.View.HasInstaller)
 	row("Pigsty", pigstySite(), true)
 	row("only its layout", New(), false)
 	row("its inventory with another file", pigstySite().Edit(configuredIn("/etc/etcd.yml", config.YAML)), false)

@@ -101,22 +101,22 @@ func (v Votes) Restart() Verdict {
 // IsPartitioned reports whether a voter responds to the admin host but is partitioned from the
 // others: a quorum has a leader, and it reports none, in this observation and the previous
 // one. Its vote does not count.
-func IsPartitioned(v View, m Member) bool {
+func (v View) IsPartitioned(m Member) bool {
 	leader, led := v.Leader()
 	before := cmp.Or(v.Before, v.FirstView)
-	return led && v.Alive(m) && !m.Learner && m.ID != leader.ID && v.LookOf(m.ID).Leader == 0 && (before == nil || IsPartitioned(*before, m))
+	return led && v.Alive(m) && !m.Learner && m.ID != leader.ID && v.LookOf(m.ID).Leader == 0 && (before == nil || before.IsPartitioned(m))
 }
 
 // CountsForQuorum reports whether a voter counts toward the quorum: it is alive and not partitioned.
-func CountsForQuorum(v View, m Member) bool { return v.Alive(m) && !IsPartitioned(v, m) }
+func (v View) CountsForQuorum(m Member) bool { return v.Alive(m) && !v.IsPartitioned(m) }
 
 // Votes counts the voters and those that are down. A partitioned voter counts as down.
 func (v View) Votes() Votes {
-	return Votes{Voters: len(v.Voters()), Dead: len(MembersWhere(v, func(m Member) bool { return !m.Learner && !CountsForQuorum(v, m) }))}
+	return Votes{Voters: len(v.Voters()), Dead: len(MembersWhere(v, func(m Member) bool { return !m.Learner && !v.CountsForQuorum(m) }))}
 }
 
 // ClusterSize is the number of voters. Without any member list it is that of the inventory.
-func ClusterSize(v View) int {
+func (v View) ClusterSize() int {
 	if v.Exists() {
 		return len(v.Voters())
 	}
@@ -124,6 +124,6 @@ func ClusterSize(v View) int {
 }
 
 // AllMembersServe reports whether every member answers and follows the same leader.
-func AllMembersServe(v View) bool {
+func (v View) AllMembersServe() bool {
 	return v.Linear && CheckLeaderAgreed(v) == nil && !slices.ContainsFunc(v.Members, func(m Member) bool { return !v.Alive(m) })
 }

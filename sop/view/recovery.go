@@ -3,7 +3,6 @@ package view
 import (
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
@@ -119,7 +118,7 @@ func LiveScopeOf(v View, prefix string) (_ ScopeKeys, exists bool) {
 }
 
 // LiveKeysOf returns the keys of one of the LiveScopes, or nil.
-func LiveKeysOf(v View, prefix string) dcs.Keys {
+func (v View) LiveKeysOf(prefix string) dcs.Keys {
 	scope, _ := LiveScopeOf(v, prefix)
 	return scope.Keys
 }
@@ -143,7 +142,7 @@ type recoveryState struct {
 }
 
 // PausedScopes returns the scopes that have a Pause, and whether those keys were read for the whole site.
-func PausedScopes(v View) (scopes []PausedScope, read bool) {
+func (v View) PausedScopes() (scopes []PausedScope, read bool) {
 	return v.recovery.paused, v.recovery.keysRead && v.Focus == nil
 }
 
@@ -152,15 +151,6 @@ func WithPausedScopes(v View, scopes []PausedScope) View {
 	v.recovery.paused, v.recovery.keysRead = scopes, true
 	return v
 }
-
-// ReadsPostgresData reports whether an observation includes the data directories of PostgreSQL.
-func ReadsPostgresData(v View) bool { return v.ReadsPostgresData }
-
-// PostgresInspections returns the results of pgdata.InspectionTrial on a host, by data directory.
-func PostgresInspections(h HostView) map[string]host.Tried { return h.PostgresInspections }
-
-// PostgresChecksums returns the checksums of the WAL of the instances on a host, by data directory.
-func PostgresChecksums(h HostView) map[string]pgdata.Checksums { return h.PostgresChecksums }
 
 // KnownPauses returns the records of a scope's pauses: that in the cluster, and then that of the last seed,
 // which may be older.
@@ -178,11 +168,8 @@ func KnownPauses(v View, prefix string) (all []Pause) {
 	return all
 }
 
-// LastSeed returns the seed that was last recorded on the admin host, or nil.
-func LastSeed(a AdminView) *Seed { return a.LastSeed }
-
 // SeedOf returns the recorded seed of the cluster with this token, or nil.
-func SeedOf(v View, token string) *Seed {
+func (v View) SeedOf(token string) *Seed {
 	if s := v.Admin.LastSeed; s != nil && s.Token == token {
 		return s
 	}

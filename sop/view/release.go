@@ -25,7 +25,7 @@ func CompareMinor(a, b string) int {
 // not respond, it uses the version installed on its host.
 func ReleaseRange(v View) (low, high version.Version) {
 	for _, m := range v.Voters() {
-		r, ok := version.ParseRelease(ReleaseOf(v, m))
+		r, ok := version.ParseRelease(v.ReleaseOf(m))
 		if !ok || HasOutgrownBinary(v, m) {
 			continue
 		}
@@ -42,7 +42,7 @@ func ReleaseRange(v View) (low, high version.Version) {
 // HasOutgrownBinary reports whether a member is down, with an etcd that is older than the cluster version
 // and so cannot start. A package puts such a binary back. Only an upgrade queries the cluster version.
 func HasOutgrownBinary(v View, m Member) bool {
-	installed := ReleaseOf(v, m)
+	installed := v.ReleaseOf(m)
 	if installed == "" || v.Alive(m) {
 		return false
 	}
@@ -52,7 +52,7 @@ func HasOutgrownBinary(v View, m Member) bool {
 
 // ReleaseOf returns the etcd version that a member reports. If the member does not answer, it returns
 // the version installed on its host.
-func ReleaseOf(v View, m Member) string {
+func (v View) ReleaseOf(m Member) string {
 	if l := v.LookOf(m.ID); l.Answers() {
 		return l.Version
 	}

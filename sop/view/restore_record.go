@@ -78,7 +78,7 @@ func DescribeLostWrites(r Restoring) string {
 }
 
 // RestoreInProgress returns the record of the restore that this run carries out, or the zero value.
-func RestoreInProgress(v View) Restoring {
+func (v View) RestoreInProgress() Restoring {
 	if r := v.Admin.Restoring; r != nil && !r.Done && v.Restoring {
 		return *r
 	}

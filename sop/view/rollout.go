@@ -52,7 +52,7 @@ func PendingChanges(v View) (all []PendingChange) {
 }
 
 // PendingChangesOf returns the pending changes of some variables.
-func PendingChangesOf(v View, variables ...string) []PendingChange {
+func (v View) PendingChangesOf(variables ...string) []PendingChange {
 	return slices.DeleteFunc(PendingChanges(v), func(c PendingChange) bool {
 		return !slices.Contains(variables, c.Variable)
 	})
@@ -82,23 +82,23 @@ func DescribeChanges(changes []PendingChange) (all []string) {
 
 // RolloutOn returns the record of the rollout that has begun on a host. One that an earlier member has
 // left there counts as ended.
-func RolloutOn(v View, name string) member.Rollout { return InstallationOn(v, name).Rollout }
+func (v View) RolloutOn(name string) member.Rollout { return InstallationOn(v, name).Rollout }
 
 // RolloutHasBegun reports whether any host has the record of an unfinished rollout.
-func RolloutHasBegun(v View) bool {
-	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return RolloutOn(v, h.Name).Member != 0 })
+func (v View) RolloutHasBegun() bool {
+	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return v.RolloutOn(h.Name).Member != 0 })
 }
 
 // RolloutClientPorts returns the ports at which clients may know a member whose client port changes.
-func RolloutClientPorts(v View, name string) []int {
+func (v View) RolloutClientPorts(name string) []int {
 	in := InstallationOn(v, name)
-	return rolloutPorts(RolloutOn(v, name).ClientPorts, in.ClientURL, in.Wanted.ClientURL)
+	return rolloutPorts(v.RolloutOn(name).ClientPorts, in.ClientURL, in.Wanted.ClientURL)
 }
 
 // RolloutPeerPorts is RolloutClientPorts for the peer port.
-func RolloutPeerPorts(v View, name string) []int {
+func (v View) RolloutPeerPorts(name string) []int {
 	in := InstallationOn(v, name)
-	return rolloutPorts(RolloutOn(v, name).PeerPorts, in.PeerURL, in.Wanted.PeerURL)
+	return rolloutPorts(v.RolloutOn(name).PeerPorts, in.PeerURL, in.Wanted.PeerURL)
 }
 
 func rolloutPorts(recorded []int, present, wanted string) []int {
@@ -122,7 +122,7 @@ func PortsIn(list string) (ports []int) {
 
 // PathsInUse returns the directories from which etcd reads its database and its WAL with some settings.
 func PathsInUse(v View, name string, values settings.Values) []string {
-	workingDir := SettingsReaderOn(v, name).Start().Dir
+	workingDir := v.SettingsReaderOn(name).Start().Dir
 	dataDir := values["data-dir"]
 	if dataDir == "" {
 		dataDir = cmp.Or(values["name"], "default") + ".etcd"
@@ -141,31 +141,31 @@ func IsWithin(file, dir string) bool {
 }
 
 // WALLinkAt returns the target of a path that is member/wal in a data directory and a symbolic link, or "".
-func WALLinkAt(v View, name, dir string) string {
+func (v View) WALLinkAt(name, dir string) string {
 	dataDir := path.Dir(path.Dir(dir))
 	if dir != member.DefaultWALDir(dataDir) {
 		return ""
 	}
-	return HostOrZero(v, name).Facts.Dirs[dataDir].WALLink
+	return v.HostOrZero(name).Facts.Dirs[dataDir].WALLink
 }
 
 // RealPath resolves the symbolic links in the path of a directory, as far as they were observed.
-func RealPath(v View, name, dir string) string {
-	dir = cmp.Or(WALLinkAt(v, name, dir), dir)
-	return cmp.Or(HostOrZero(v, name).Facts.Dirs[dir].Real, dir)
+func (v View) RealPath(name, dir string) string {
+	dir = cmp.Or(v.WALLinkAt(name, dir), dir)
+	return cmp.Or(v.HostOrZero(name).Facts.Dirs[dir].Real, dir)
 }
 
 // HasWALLink reports whether member/wal in the wanted data directory leads to the wanted WAL.
-func HasWALLink(v View, name string) bool {
+func (v View) HasWALLink(name string) bool {
 	w := InstallationOn(v, name).Wanted
-	return RealPath(v, name, member.DefaultWALDir(w.DataDir)) == RealPath(v, name, w.WAL.Path)
+	return v.RealPath(name, member.DefaultWALDir(w.DataDir)) == v.RealPath(name, w.WAL.Path)
 }
 
 // OldCopiesOn returns the data that is set aside in directories which the member on a host has left. It
 // leaves out a path that has become a link, because what that leads to is not the copy.
 func OldCopiesOn(v View, name string) (all []host.Aside) {
-	for _, p := range RolloutOn(v, name).OldCopies {
-		d := HostOrZero(v, name).Facts.Dirs[p]
+	for _, p := range v.RolloutOn(name).OldCopies {
+		d := v.HostOrZero(name).Facts.Dirs[p]
 		if len(d.Entries)+len(d.Aside) > 0 && path.Base(cmp.Or(d.Real, p)) == path.Base(p) {
 			all = append(all, host.Aside{Path: p, Bytes: d.UsedBytes, Since: d.Modified})
 		}
@@ -188,8 +188,8 @@ func AbandonedWorkingDir(v View, name string) string {
 	}
 	hasData := func(used string) bool { return IsWithin(used, dir) }
 	isInUse := slices.ContainsFunc(append(in.DataDirs(), in.Wanted.DataDir, in.Wanted.WAL.Path), hasData)
-	isOverridden := path.Clean(SettingsReaderOn(v, name).Directives().Last("WorkingDirectory").Value) != dir
-	found, globs := HostOrZero(v, name).Facts.Globs, WorkingDirGlobs(dir)
+	isOverridden := path.Clean(v.SettingsReaderOn(name).Directives().Last("WorkingDirectory").Value) != dir
+	found, globs := v.HostOrZero(name).Facts.Globs, WorkingDirGlobs(dir)
 	isOtherFile := func(entry string) bool {
 		return !slices.Contains(found[globs[0]], entry) && path.Base(entry) != "lost+found"
 	}
@@ -208,7 +208,7 @@ func OldEndpointsOn(v View, on string) (all []string) {
 		if h.Name == on {
 			addresses = append(addresses, "127.0.0.1", "localhost", "::1")
 		}
-		for _, port := range RolloutClientPorts(v, h.Name) {
+		for _, port := range v.RolloutClientPorts(h.Name) {
 			for _, address := range addresses {
 				if port != EndpointPort(wanted) && address != "" {
 					all = append(all, net.JoinHostPort(address, strconv.Itoa(port)))
@@ -231,21 +231,21 @@ func IsOlderCopy(copied, original host.Dir) bool {
 }
 
 // CopyWasUsed reports whether etcd has written to a copy that a rollout has made on a host.
-func CopyWasUsed(v View, name, dir string) bool {
-	made, isCopy := RolloutOn(v, name).Copied[dir]
-	return isCopy && WALLinkAt(v, name, dir) == "" && HostOrZero(v, name).Facts.Dirs[dir].Changed.After(made)
+func (v View) CopyWasUsed(name, dir string) bool {
+	made, isCopy := v.RolloutOn(name).Copied[dir]
+	return isCopy && v.WALLinkAt(name, dir) == "" && v.HostOrZero(name).Facts.Dirs[dir].Changed.After(made)
 }
 
 // NewerDataElsewhere says which directory of a move has writes that the one lacks which etcd reads with
 // some settings, or returns "". A member that starts without them forgets what it has acknowledged.
 func NewerDataElsewhere(v View, name string, values settings.Values) string {
-	moves := RolloutOn(v, name).Moves
+	moves := v.RolloutOn(name).Moves
 	if len(moves) == 0 {
 		return ""
 	}
-	dirs, inUse := HostOrZero(v, name).Facts.Dirs, PathsInUse(v, name, values)
+	dirs, inUse := v.HostOrZero(name).Facts.Dirs, PathsInUse(v, name, values)
 	isInUse := func(dir string) bool {
-		return slices.ContainsFunc(inUse, func(used string) bool { return RealPath(v, name, used) == RealPath(v, name, dir) })
+		return slices.ContainsFunc(inUse, func(used string) bool { return v.RealPath(name, used) == v.RealPath(name, dir) })
 	}
 	for _, m := range moves {
 		used, other := m.From.Path, m.To.Path
@@ -255,7 +255,7 @@ func NewerDataElsewhere(v View, name string, values settings.Values) string {
 		if !isInUse(used) || isInUse(other) {
 			continue
 		}
-		if IsOlderCopy(dirs[used], dirs[other]) || CopyWasUsed(v, name, other) {
+		if IsOlderCopy(dirs[used], dirs[other]) || v.CopyWasUsed(name, other) {
 			return fmt.Sprintf("%s has writes that %s lacks", other, used)
 		}
 	}

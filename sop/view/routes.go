@@ -28,12 +28,12 @@ func (r Route) Address() string {
 }
 
 // RoutesOf returns the routes of the client that reads a file.
-func RoutesOf(h HostView, file string) []Route {
+func (h HostView) RoutesOf(file string) []Route {
 	return slices.DeleteFunc(slices.Clone(h.Routes), func(r Route) bool { return r.File != file })
 }
 
 // IsBehindProxy reports whether the client that reads a file lists no member, and yet reaches this cluster.
-func IsBehindProxy(h HostView, file string) bool {
+func (h HostView) IsBehindProxy(file string) bool {
 	return slices.ContainsFunc(h.Routes, func(r Route) bool { return r.File == file && r.LeadsHere })
 }
 

@@ -23,4 +23,4 @@ func RememberSetAside(v *View, last View) {
 }
 
 // SetAsideIn returns what was set aside in a directory of a host, when that was last read.
-func SetAsideIn(v View, name, dir string) []host.Aside { return v.setAside[name+":"+dir] }
+func (v View) SetAsideIn(name, dir string) []host.Aside { return v.setAside[name+":"+dir] }

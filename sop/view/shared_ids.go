@@ -11,10 +11,10 @@ import (
 
 // answerOfOwnProcess returns what answers at the address of an inventory host whose unit runs.
 func answerOfOwnProcess(v View, h inventory.Host) Look {
-	if !UnitRuns(v, h.Name, UnitName(v, h.Name)) {
+	if !v.UnitRuns(h.Name, v.UnitName(h.Name)) {
 		return Look{}
 	}
-	return v.reportAtURL(DirectClientURL(v, h))
+	return v.reportAtURL(v.DirectClientURL(h))
 }
 
 // HostsSharingID returns the hosts on which separate processes answer with the same IDs, or nil.
@@ -27,7 +27,7 @@ func HostsSharingID(v View) (names []string) {
 	}
 	for _, a := range v.Wanted.Hosts {
 		isTwin := func(b inventory.Host) bool {
-			isAlias := slices.Equal(HostOrZero(v, a.Name).Facts.Addrs, HostOrZero(v, b.Name).Facts.Addrs)
+			isAlias := slices.Equal(v.HostOrZero(a.Name).Facts.Addrs, v.HostOrZero(b.Name).Facts.Addrs)
 			return !isAlias && haveSameIDs(answerOfOwnProcess(v, a), answerOfOwnProcess(v, b))
 		}
 		if slices.ContainsFunc(v.Wanted.Hosts, isTwin) {
@@ -61,7 +61,7 @@ func hasBestClaim(v View, name string, m Member) bool {
 	}
 	answersOn := v.LookOf(m.ID).Host
 	_, isInInventory := v.Wanted.Host(answersOn)
-	mayBeThisHost := !isInInventory && HostOrZero(v, name).Facts.Units[UnitName(v, name)].Active == "active"
+	mayBeThisHost := !isInInventory && v.HostOrZero(name).Facts.Units[v.UnitName(name)].Active == "active"
 	if v.Alive(m) && !mayBeThisHost {
 		return answersOn == name
 	}

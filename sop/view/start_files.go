@@ -9,36 +9,36 @@ import (
 )
 
 // IsNewerThanProcess reports whether a file has changed since etcd on a host started.
-func IsNewerThanProcess(v View, name, file string) bool {
-	facts := HostOrZero(v, name).Facts
-	return facts.Files[file].Changed.After(facts.Units[UnitName(v, name)].Since)
+func (v View) IsNewerThanProcess(name, file string) bool {
+	facts := v.HostOrZero(name).Facts
+	return facts.Files[file].Changed.After(facts.Units[v.UnitName(name)].Since)
 }
 
 // ChangedSinceStart is IsNewerThanProcess without etcdrill's own updates of the member list. A
 // member reads that list only when it joins.
-func ChangedSinceStart(v View, name, file string) bool {
-	if !IsNewerThanProcess(v, name, file) {
+func (v View) ChangedSinceStart(name, file string) bool {
+	if !v.IsNewerThanProcess(name, file) {
 		return false
 	}
-	content := HostOrZero(v, name).Facts.Files[file].Content
-	return file != LayoutOn(v, name).Conf || v.Admin.Clients.MemberLists[name] != MemberListEntry(v, name, content)
+	content := v.HostOrZero(name).Facts.Files[file].Content
+	return file != v.LayoutOn(name).Conf || v.Admin.Clients.MemberLists[name] != v.MemberListEntry(name, content)
 }
 
 // MemberListEntry returns the value of ClientRecord.MemberLists for the process that runs on a host.
-func MemberListEntry(v View, name string, conf []byte) string {
-	facts := HostOrZero(v, name).Facts
-	return fmt.Sprintf("%s %d %x", facts.BootID, facts.Units[UnitName(v, name)].PID, sha256.Sum256(conf))
+func (v View) MemberListEntry(name string, conf []byte) string {
+	facts := v.HostOrZero(name).Facts
+	return fmt.Sprintf("%s %d %x", facts.BootID, facts.Units[v.UnitName(name)].PID, sha256.Sum256(conf))
 }
 
 // UnloadedCAFiles returns the CA files that have changed since etcd on a host started. etcd reads its own
 // certificate at each handshake, and the CAs that it trusts only at its start.
 func UnloadedCAFiles(v View, name string) (files []string) {
-	if HostOrZero(v, name).Facts.Units[UnitName(v, name)].Active != "active" {
+	if v.HostOrZero(name).Facts.Units[v.UnitName(name)].Active != "active" {
 		return nil
 	}
 	for _, key := range []string{"trusted-ca-file", "peer-trusted-ca-file"} {
 		file := InstallationOn(v, name).Next.Values[key]
-		if file != "" && IsNewerThanProcess(v, name, file) && !slices.Contains(files, file) {
+		if file != "" && v.IsNewerThanProcess(name, file) && !slices.Contains(files, file) {
 			files = append(files, file)
 		}
 	}
@@ -46,9 +46,9 @@ func UnloadedCAFiles(v View, name string) (files []string) {
 }
 
 // HasUnloadedCA reports whether a member rejects the admin host, and would trust it after a restart.
-func HasUnloadedCA(v View, s MemberState) bool {
-	isRejected := FailedWith(s.Report, FailedClientRejected)
-	trustsOwnCA := IsOwnCAInUse(v) && TrustProblem(v, s.Host) == nil
+func (v View) HasUnloadedCA(s MemberState) bool {
+	isRejected := s.Report.FailedWith(FailedClientRejected)
+	trustsOwnCA := v.IsOwnCAInUse() && TrustProblem(v, s.Host) == nil
 	return isRejected && trustsOwnCA && len(UnloadedCAFiles(v, s.Host)) > 0
 }
 

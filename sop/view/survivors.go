@@ -33,7 +33,7 @@ func (v View) Survivors() []Survivor {
 		if hv.Log == nil || hv.Log.Cluster != id {
 			continue
 		}
-		s := Survivor{Host: name, Log: *hv.Log, Serves: IsServingVoter(v, name)}
+		s := Survivor{Host: name, Log: *hv.Log, Serves: v.IsServingVoter(name)}
 		for _, d := range DataDirs(v.Spec(name)) {
 			if at := hv.Facts.Dirs[d].Changed; at.After(s.Written) {
 				s.Written = at
@@ -55,7 +55,7 @@ func (v View) Survivors() []Survivor {
 
 // LostClusterID returns the ID of the cluster to recover, or zero if it cannot be determined.
 func LostClusterID(v View) uint64 {
-	if id := OwnClusterID(v); id != 0 {
+	if id := v.OwnClusterID(); id != 0 {
 		return id
 	}
 	var id uint64
@@ -84,7 +84,7 @@ func LastKnownHosts(v View) []string {
 		add(CurrentHost(v, v.HostOf(m)))
 	}
 	for _, u := range LastKnownPeerURLs(v) {
-		name := HostOfStoredURL(v, u)
+		name := v.HostOfStoredURL(u)
 		if !isRecordedAsRemoved(v, name) {
 			add(name)
 		}

@@ -38,7 +38,7 @@ func RunsUnknownEtcd(v View, name string) bool {
 		return !dependsOnOurMembers(v, report)
 	case hasProcessOutsideUnit(v, name):
 		return true
-	case !s.Unit.Runs(), HasUnusedCluster(v, name):
+	case !s.Unit.Runs(), v.HasUnusedCluster(name):
 		return false
 	case isReady(s.Unit):
 		return !isBeingRemoved(v, s)
@@ -47,7 +47,7 @@ func RunsUnknownEtcd(v View, name string) bool {
 }
 
 // MayBelongToOthers reports whether stopping the etcd on a host needs a waiver of safeguard own-data.
-func MayBelongToOthers(v View, s MemberState) bool {
+func (v View) MayBelongToOthers(s MemberState) bool {
 	return s.Data == DataForeign || RunsUnknownEtcd(v, s.Host)
 }
 
@@ -74,8 +74,8 @@ func dependsOnOurMembers(v View, l Look) bool {
 
 // hasProcessOutsideUnit reports whether an etcd that the unit does not control has the host's database open.
 func hasProcessOutsideUnit(v View, name string) bool {
-	database := BackendPath(RealPath(v, name, v.Spec(name).DataDir))
-	facts, unit := HostOrZero(v, name).Facts, UnitName(v, name)
+	database := BackendPath(v.RealPath(name, v.Spec(name).DataDir))
+	facts, unit := v.HostOrZero(name).Facts, v.UnitName(name)
 	return slices.ContainsFunc(facts.Processes[member.Program], func(p host.Process) bool {
 		isInUnit := p.Unit == unit || p.PID == facts.Units[unit].PID
 		return !isInUnit && slices.Contains(p.Open, database)
@@ -84,7 +84,7 @@ func hasProcessOutsideUnit(v View, name string) bool {
 
 // isBeingRemoved reports whether the process on a host already ran when an unfinished run removed its member.
 func isBeingRemoved(v View, s MemberState) bool {
-	removedAt := v.Admin.Removed[s.Host].Add(HostOrZero(v, s.Host).Skew)
+	removedAt := v.Admin.Removed[s.Host].Add(v.HostOrZero(s.Host).Skew)
 	return hasUnfinishedRemoval(v, s.Host) && s.Unit.Since.Before(removedAt)
 }
 
@@ -101,5 +101,5 @@ func isFailedFormerMember(v View, s MemberState) bool {
 	case s.Data == DataUnknown, s.Data == DataForeign:
 		return false
 	}
-	return WritesCheckOf(v, s.Host).Unchecked == "" || hasUnfinishedRemoval(v, s.Host)
+	return v.WritesCheckOf(s.Host).Unchecked == "" || hasUnfinishedRemoval(v, s.Host)
 }

@@ -60,7 +60,7 @@ func URLsNamingMember(v View, m Member, on string) []string {
 	urls := ReachableClientURLs(v, m)
 	if h, ok := v.Host(v.HostOf(m)); ok && len(urls) > 0 { // a client may use the host's name instead of its address
 		port := urls[0][strings.LastIndexByte(urls[0], ':')+1:]
-		aliases := namesInHostsFile(HostOrZero(v, on), HostOfURL(urls[0]))
+		aliases := namesInHostsFile(v.HostOrZero(on), HostOfURL(urls[0]))
 		for _, name := range append([]string{h.Name, h.Facts.System.Hostname}, aliases...) {
 			if name != "" && IsHostName(name) && !strings.HasPrefix(name, "localhost") {
 				urls = append(slices.Clip(urls), name+":"+port)
@@ -68,7 +68,7 @@ func URLsNamingMember(v View, m Member, on string) []string {
 		}
 	}
 	advertised := slices.Clone(urls)
-	for _, port := range RolloutClientPorts(v, v.HostOf(m)) {
+	for _, port := range v.RolloutClientPorts(v.HostOf(m)) {
 		for _, u := range advertised {
 			urls = append(urls, AtPort(u, port))
 		}
@@ -121,7 +121,7 @@ func CountMembersIn(v View, endpoints []string) int {
 
 // DirectClientURL is a member's client URL with the inventory's address. The admin host may be
 // unable to resolve or reach the address that the member advertises.
-func DirectClientURL(v View, h inventory.Host) string {
+func (v View) DirectClientURL(h inventory.Host) string {
 	g := inventory.Group{Scheme: strings.Split(v.ClientURL(h.Name), ":")[0]}
 	return g.ClientURL(h)
 }
@@ -244,7 +244,7 @@ func WithoutScheme(url string) string {
 func IsLoopback(ip string) bool { return hostlocal.Is(ip) }
 
 // WantedPeerURLs returns the peer URLs of the inventory's hosts.
-func WantedPeerURLs(v View) (urls []string) {
+func (v View) WantedPeerURLs() (urls []string) {
 	for _, h := range v.Wanted.Hosts {
 		urls = append(urls, v.PeerURL(h.Name))
 	}

@@ -116,12 +116,12 @@ func (v View) Spec(name string) inventory.Host {
 }
 
 // IsSubject reports whether a host is a subject of the observation.
-func IsSubject(v View, name string) bool {
+func (v View) IsSubject(name string) bool {
 	return slices.ContainsFunc(v.Newcomers, func(h inventory.Host) bool { return h.Name == name })
 }
 
 // HasSubjects reports whether names are the subjects of the View.
-func HasSubjects(v View, names []string) bool {
+func (v View) HasSubjects(names []string) bool {
 	return slices.EqualFunc(v.Newcomers, names, func(h inventory.Host, name string) bool { return h.Name == name })
 }
 
@@ -140,7 +140,7 @@ func (v View) ClusterID() uint64 {
 }
 
 // OwnClusterID returns the ID of the running cluster, or else the recorded ID.
-func OwnClusterID(v View) uint64 {
+func (v View) OwnClusterID() uint64 {
 	if id := v.ClusterID(); id != 0 {
 		return id
 	}

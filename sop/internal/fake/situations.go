@@ -209,7 +209,7 @@ func (g *Rig) ReplaceInConf(name, old, with string) {
 
 func (g *Rig) SettingsOn(name string) settings.Values {
 	g.T.Helper()
-	c, err := view.SettingsOn(g.LookAtHosts(), name)
+	c, err := g.LookAtHosts().SettingsOn(name)
 	require.NoError(g.T, err)
 	return c.Values
 }

@@ -120,7 +120,7 @@ func (s *Sketch) Stop(names ...string) {
 
 // SetUnit gives etcd's unit on a host a state, which it has had for an hour.
 func (s *Sketch) SetUnit(name, active string) {
-	s.On(name).Facts.Units[view.UnitName(s.View, name)] = host.Unit{Active: active, Since: s.Taken.Add(-time.Hour)}
+	s.On(name).Facts.Units[s.View.UnitName(name)] = host.Unit{Active: active, Since: s.Taken.Add(-time.Hour)}
 }
 
 // SetData puts a member's data into a directory.

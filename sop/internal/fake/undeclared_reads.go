@@ -26,7 +26,7 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 		}
 	},
 	"Handshakes": func(_ *view.View, h *view.HostView) {
-		all := slices.Clone(view.Connections(*h))
+		all := slices.Clone(h.Connections())
 		for i := range all {
 			all[i].Link, all[i].Reason = probe.LinkFails, "spoiled"
 		}
@@ -35,7 +35,7 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 	"VIPManagerProbes": func(v *view.View, h *view.HostView) {
 		rejected := view.ClientProbe{Host: h.Name, Kind: clients.VIPManager, File: plan.VIPManagerClient(*h).Path}
 		rejected.Outcome, rejected.Reason = probe.Rejected, "spoiled"
-		view.SetClientProbes(v, append(slices.Clip(view.ClientProbes(*v)), rejected))
+		view.SetClientProbes(v, append(slices.Clip(v.ClientProbes()), rejected))
 	},
 	"ProxyMembers": func(_ *view.View, h *view.HostView) {
 		spoiled := view.Route{ClientProbe: view.ClientProbe{Endpoint: "spoiled"}, LeadsHere: true}

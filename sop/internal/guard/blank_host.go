@@ -23,7 +23,7 @@ func HostIsBlank(name string) plan.Safeguard {
 		Show: show.OnHost("systemctl status %s; ss -ltnp; ls -A %s", show.Unit(), show.DataDir()),
 		Holds: OnHost(name, func(v view.View, facts host.Facts) error {
 			h := joiningHost{v: v, name: name, spec: v.Spec(name), facts: facts}
-			h.unit = facts.Units[view.UnitName(v, name)]
+			h.unit = facts.Units[v.UnitName(name)]
 			h.entry, h.isListed = v.At(name)
 			h.hidden = view.CheckReadableIn(name, facts, view.DataDirs(h.spec)...)
 			return cmp.Or(
@@ -51,7 +51,7 @@ type joiningHost struct {
 
 // checkDefaultCluster is about the cluster that etcd's package may have started.
 func (h joiningHost) checkDefaultCluster() error {
-	packaged, _ := view.DefaultClusterOn(h.v, h.name)
+	packaged, _ := h.v.DefaultClusterOn(h.name)
 	if err := CheckNoUsedCluster(h.v, h.name); err != nil && isInTheWay(h.v, h.name, packaged) {
 		return err
 	}
@@ -120,7 +120,7 @@ func (h joiningHost) refuseDataOf(owner view.Identity, path string) error {
 	hint := advice.Say("if the data is no longer needed, delete it: %s", advice.Run(advice.TargetPurgeHost, h.name))
 	_, isOld := view.OldMemberOn(h.v, h.name)
 	switch {
-	case owner.Cluster == view.OwnClusterID(h.v):
+	case owner.Cluster == h.v.OwnClusterID():
 		hint = advice.Say("to set the data aside: %s; ", advice.RemoveMember(h.name)).Join(hint)
 	case isOld:
 		remove := advice.RemoveMember(h.name).WithWaivers("TEXT", safeguard.OnHost(safeguard.OwnData, h.name))
@@ -140,7 +140,7 @@ func (h joiningHost) refuseDataOf(owner view.Identity, path string) error {
 // isUsedByOtherMember reports whether another cluster's data belongs to a member that serves, or has a unit of its own.
 func (h joiningHost) isUsedByOtherMember(dir string) bool {
 	serves := !h.isListed && h.unit.Active == "active"
-	return serves || view.IsUsedByOtherMember(h.v, h.name, dir)
+	return serves || h.v.IsUsedByOtherMember(h.name, dir)
 }
 
 func (h joiningHost) refuseOtherFiles(path string, d host.Dir) error {
@@ -171,7 +171,7 @@ func (h joiningHost) checkUnitStopped() error {
 	}
 	return plan.RefusalSpec{
 		Host:   h.name,
-		Found:  fmt.Sprintf("%s is %s on this host (pid %d)", view.UnitName(h.v, h.name), h.unit.Active, h.unit.PID),
+		Found:  fmt.Sprintf("%s is %s on this host (pid %d)", h.v.UnitName(h.name), h.unit.Active, h.unit.PID),
 		Needed: "no running etcd on the new host",
 		Hint: advice.Say("check whether the host belongs to another cluster; if its etcd is not needed, "+
 			"stop it on that host with %s and run the same command again", show.Systemctl(h.v, h.name, "stop")),
@@ -182,7 +182,7 @@ func (h joiningHost) checkPortsFree() error {
 	for _, port := range []int{h.spec.ClientPort, h.spec.PeerPort} {
 		if by, isTaken := h.facts.Ports[port]; isTaken {
 			hint := advice.Say("stop the process that listens on the port")
-			if view.IsSharedHost(h.v, h.name) {
+			if h.v.IsSharedHost(h.name) {
 				hint = ownInstallationHint(h.v, h.name)
 			}
 			return plan.RefusalSpec{

@@ -42,7 +42,7 @@ func (r CertReplacement) check(v view.View) error {
 	if r.Purpose == plan.RestoresCerts {
 		return nil
 	}
-	if err := view.CheckReadableOn(v, p.Host, p.Cert); err != nil && view.HasOwnTLSFiles(v, p.Host) {
+	if err := view.CheckReadableOn(v, p.Host, p.Cert); err != nil && v.HasOwnTLSFiles(p.Host) {
 		return err
 	}
 	if r.New == nil {
@@ -99,8 +99,8 @@ func isIssuerAccepted(v view.View, p view.KeyPair) bool {
 func mostMembersTrust(v view.View, cert []byte) bool {
 	var known, trusting int
 	for _, h := range v.Wanted.Hosts {
-		bundle := view.HostOrZero(v, h.Name).Facts.Files[view.LayoutOn(v, h.Name).CA].Content
-		if !view.HasOwnTLSFiles(v, h.Name) || certs.Leaf(bundle) == nil {
+		bundle := v.HostOrZero(h.Name).Facts.Files[v.LayoutOn(h.Name).CA].Content
+		if !v.HasOwnTLSFiles(h.Name) || certs.Leaf(bundle) == nil {
 			continue
 		}
 		known++
@@ -209,7 +209,7 @@ func CheckNamesKept(v view.View, p view.KeyPair, old, next *x509.Certificate) er
 	for _, url := range urlsInUse(v, p) {
 		name := view.HostOfURL(url)
 		isLeft := func(c view.AddressChange) bool { return c.Old == name }
-		if slices.ContainsFunc(view.AddressChangesOn(v, p.Host), isLeft) {
+		if slices.ContainsFunc(v.AddressChangesOn(p.Host), isLeft) {
 			continue
 		}
 		if old.VerifyHostname(name) == nil && next.VerifyHostname(name) != nil {

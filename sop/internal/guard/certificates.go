@@ -30,7 +30,7 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.Certificates, func(v view.View) error {
 		var all plan.RefusalList
 		var hidden error
-		if !view.LayoutOn(v, view.AnyHost).TLS {
+		if !v.LayoutOn(view.AnyHost).TLS {
 			return nil
 		}
 		for _, m := range v.Voters() {
@@ -39,8 +39,8 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 			if !ok || !h.Reachable() {
 				continue
 			}
-			caFile := view.LayoutOn(v, name).CA
-			for _, p := range view.ManagedPairs(v, name) {
+			caFile := v.LayoutOn(name).CA
+			for _, p := range v.ManagedPairs(name) {
 				hidden = cmp.Or(view.CheckReadableIn(name, h.Facts, p.Cert, caFile), hidden)
 				crt, ca := h.Facts.Files[p.Cert], h.Facts.Files[caFile]
 				if !crt.Exists || crt.Problem != "" || ca.Problem != "" {
@@ -71,7 +71,7 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 func SameCA() plan.Safeguard {
 	return plan.Check(safeguard.CA, func(v view.View) error {
 		switch {
-		case !view.LayoutOn(v, view.AnyHost).TLS:
+		case !v.LayoutOn(view.AnyHost).TLS:
 			return nil
 		case v.Admin.CAProblem != "":
 			return plan.RefusalSpec{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki",
@@ -112,15 +112,15 @@ func sameCAIfPresent() plan.Safeguard {
 // CheckCAOn compares the CA on a host, if it is readable, with the one in files/pki.
 func CheckCAOn(v view.View, name string) error {
 	h, _ := v.Host(name)
-	f := h.Facts.Files[view.LayoutOn(v, name).CA]
-	if err := view.CheckReadableOn(v, name, view.LayoutOn(v, name).CA); err != nil {
+	f := h.Facts.Files[v.LayoutOn(name).CA]
+	if err := view.CheckReadableOn(v, name, v.LayoutOn(name).CA); err != nil {
 		return err
 	}
 	if !f.Exists || f.Problem != "" {
 		return nil
 	}
 	// The host may trust other CAs too, for example during a CA rotation.
-	if !view.TrustsCA(v, f.Content) {
+	if !v.TrustsCA(f.Content) {
 		return plan.RefusalSpec{
 			Host:   name,
 			Found:  "the member does not trust the CA in files/pki",
@@ -137,7 +137,7 @@ func CheckCAOn(v view.View, name string) error {
 // in files/pki, match their keys, and would be accepted by the members.
 func CertificatesProvided(names ...string) plan.Safeguard {
 	return plan.Check(safeguard.CertificateGiven, func(v view.View) error {
-		if !v.Admin.External || !view.LayoutOn(v, view.AnyHost).TLS {
+		if !v.Admin.External || !v.LayoutOn(view.AnyHost).TLS {
 			return nil
 		}
 		var r plan.RefusalSpec
@@ -183,13 +183,13 @@ func CertificatesProvided(names ...string) plan.Safeguard {
 // the member is added.
 func CertNamesFree(names ...string) plan.Safeguard {
 	return plan.Check(safeguard.CertificateName, func(v view.View) error {
-		if v.Admin.External || !view.LayoutOn(v, view.AnyHost).TLS {
+		if v.Admin.External || !v.LayoutOn(view.AnyHost).TLS {
 			return nil
 		}
 		for _, name := range names {
 			member := v.MemberName(name)
 			old, kept := v.Admin.Issued[member]
-			if !kept || CertsIssued(name)(v) == nil || view.IsForOldAddress(v, name, old) {
+			if !kept || CertsIssued(name)(v) == nil || v.IsForOldAddress(name, old) {
 				continue
 			}
 			if err := pki.Taken(old, pki.Leaf{Name: member, Host: view.HostOfURL(v.ClientURL(name))}); err != nil {
@@ -212,7 +212,7 @@ func CertNamesFree(names ...string) plan.Safeguard {
 // PairIsKept holds when the pair on the host is valid and stays. On the host of a new member, that
 // applies to a separate pair, and to one that etcdrill has no replacement for.
 func PairIsKept(p view.KeyPair, v view.View) error {
-	if !view.HasOwnTLSFiles(v, p.Host) && p.Role == view.ServerRole && (!v.Admin.External || p.StoredCert(v) != nil) {
+	if !v.HasOwnTLSFiles(p.Host) && p.Role == view.ServerRole && (!v.Admin.External || p.StoredCert(v) != nil) {
 		return fmt.Errorf("%s has no member yet", p.Host)
 	}
 	return cmp.Or(p.CheckFiles(v), p.CheckCert(v, p.CertOnHost(v), v.Admin.CACert, 0))
@@ -237,7 +237,7 @@ func PairIsIssued(p view.KeyPair, v view.View) error {
 
 // PairsToIssue returns a host's pairs that are valid neither on the host nor in files/pki.
 func PairsToIssue(v view.View, h string) []view.KeyPair {
-	return slices.DeleteFunc(view.ManagedPairs(v, h), func(p view.KeyPair) bool {
+	return slices.DeleteFunc(v.ManagedPairs(h), func(p view.KeyPair) bool {
 		return plan.AnyOf(func(v view.View) error { return PairIsKept(p, v) }, func(v view.View) error { return PairIsIssued(p, v) })(v) == nil
 	})
 }
@@ -249,7 +249,7 @@ func CertsIssued(h string) plan.Condition {
 		if len(missing) == 0 {
 			return nil
 		}
-		if err := PairIsKept(missing[0], v); plan.IsHiddenError(err) && view.HasOwnTLSFiles(v, h) {
+		if err := PairIsKept(missing[0], v); plan.IsHiddenError(err) && v.HasOwnTLSFiles(h) {
 			return err
 		}
 		return PairIsIssued(missing[0], v)
@@ -286,7 +286,7 @@ func CanSignLocally() plan.Safeguard {
 func CASignedMember() plan.Safeguard {
 	s := SameCA()
 	s.Holds = func(v view.View) error {
-		if view.IsOwnCAInUse(v) && v.Taken.Before(pki.NotAfter(v.Admin.Signer)) {
+		if v.IsOwnCAInUse() && v.Taken.Before(pki.NotAfter(v.Admin.Signer)) {
 			return nil
 		}
 		return plan.RefusalSpec{

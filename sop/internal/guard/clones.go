@@ -74,11 +74,11 @@ func patroniAtOldAddresses(v view.View) string {
 		return ""
 	}
 	const recently = time.Minute
-	old := view.OldClientURLs(v, view.VacatedAddresses(v))
+	old := v.OldClientURLs(v.VacatedAddresses())
 	for _, h := range v.Hosts {
-		m, err := view.PatroniStatusOn(v, h.Name)
+		m, err := v.PatroniStatusOn(h.Name)
 		seesLeaderKey := err == nil && !m.Unlocked && !m.Failsafe && m.Fresh(h.Facts.Clock, recently)
-		if seesLeaderKey && config.MeetsCluster(view.ManagedPatroni(h).Etcd.Endpoints, old) {
+		if seesLeaderKey && config.MeetsCluster(h.ManagedPatroni().Etcd.Endpoints, old) {
 			return h.Name
 		}
 	}

@@ -115,14 +115,14 @@ func OneCluster(except ...string) plan.Safeguard {
 				return err
 			}
 			for _, m := range v.Voters() {
-				if h := v.HostOf(m); !slices.Contains(except, h) && view.IsPartitioned(v, m) {
+				if h := v.HostOf(m); !slices.Contains(except, h) && v.IsPartitioned(m) {
 					return plan.RefusalSpec{
 						Host: h,
 						Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
 							"it is partitioned from them", h),
 						Needed: "the same leader on all voters",
 						Hint: advice.Say("check its peer port and its log: %s; or remove it first: %s",
-							advice.RunOnHost(h, shell.Join("journalctl", "-u", view.UnitName(v, h))), advice.RemoveMember(h)),
+							advice.RunOnHost(h, shell.Join("journalctl", "-u", v.UnitName(h))), advice.RemoveMember(h)),
 					}.Build()
 				}
 			}
@@ -147,7 +147,7 @@ func OneCluster(except ...string) plan.Safeguard {
 // checkNoSeparateCluster refuses if a host of the inventory or of a member leads another cluster with the same ID.
 func checkNoSeparateCluster(v view.View, except []string) error {
 	for _, l := range v.Looks {
-		if view.LeadsSeparateCluster(l) && !slices.Contains(except, l.Host) {
+		if l.LeadsSeparateCluster() && !slices.Contains(except, l.Host) {
 			return plan.RefusalSpec{
 				Host:   l.Host,
 				Found:  l.Endpoint + " leads a separate cluster with the same cluster ID, as after force-new-cluster",
@@ -199,7 +199,7 @@ func ClusterIDAsRecorded() plan.Safeguard {
 					"so give each its own directory"),
 			}.Build()
 		}
-		if why := view.LostHistoryEvidence(v); why != "" {
+		if why := v.LostHistoryEvidence(); why != "" {
 			return plan.RefusalSpec{
 				Found:  "the cluster has the recorded ID, but has lost writes: " + why,
 				Needed: "the same cluster as before",
@@ -408,7 +408,7 @@ func UnresponsiveHosts(v view.View) []string {
 	return slices.DeleteFunc(ReachableHostNames(v), func(name string) bool {
 		hv, _ := v.Host(name)
 		l := v.LookAt(name)
-		return hv.Facts.Units[view.UnitName(v, name)].Active != "active" || l.Answers() || l.Denied != ""
+		return hv.Facts.Units[v.UnitName(name)].Active != "active" || l.Answers() || l.Denied != ""
 	})
 }
 

@@ -49,14 +49,14 @@ func withExit(v view.View, name string, err error) error {
 	if ferr != nil {
 		return err
 	}
-	u := facts.Units[view.UnitName(v, name)]
+	u := facts.Units[v.UnitName(name)]
 	failed := u.Active == "failed"
 	if !failed && u.Sub != "auto-restart" {
 		return err
 	}
 	return &Falling{
 		Host:   name,
-		Unit:   view.UnitName(v, name),
+		Unit:   v.UnitName(name),
 		State:  u.Active + ", " + u.Sub + ExitStatusSuffix(u),
 		Failed: failed,
 		Err:    err,
@@ -68,10 +68,10 @@ func withExit(v view.View, name string, err error) error {
 func MemberStaysUp(name string) plan.Condition {
 	return func(v view.View) error {
 		err := MemberComesUp(name)(v)
-		if u := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; err != nil && u.Active == "inactive" {
+		if u := v.HostOrZero(name).Facts.Units[v.UnitName(name)]; err != nil && u.Active == "inactive" {
 			return &Falling{
 				Host:   name,
-				Unit:   view.UnitName(v, name),
+				Unit:   v.UnitName(name),
 				State:  "inactive, as after the removal of its member",
 				Failed: true,
 				Err:    err,

@@ -25,14 +25,14 @@ func isUnrelatedDir(d host.Dir) bool { return !member.HoldsData(d) && len(member
 
 // EtcdDirs returns a host's data directories, without those that are somebody else's.
 func EtcdDirs(v view.View, name string) []string {
-	return slices.DeleteFunc(view.InstallationOn(v, name).DataDirs(), func(d string) bool { return isUnrelatedDir(view.HostOrZero(v, name).Facts.Dirs[d]) })
+	return slices.DeleteFunc(view.InstallationOn(v, name).DataDirs(), func(d string) bool { return isUnrelatedDir(v.HostOrZero(name).Facts.Dirs[d]) })
 }
 
 // UnrelatedDirWarnings name the directories that EtcdDirs leaves out.
 func UnrelatedDirWarnings(v view.View, names ...string) (all []advice.Note) {
 	for _, name := range names {
 		for _, dir := range view.InstallationOn(v, name).DataDirs() {
-			if d := view.HostOrZero(v, name).Facts.Dirs[dir]; isUnrelatedDir(d) {
+			if d := v.HostOrZero(name).Facts.Dirs[dir]; isUnrelatedDir(d) {
 				all = append(all, advice.NoteOn(name, "%s on %s has no etcd data, but other files (%s); it is not emptied",
 					dir, name, listOtherFiles(d)))
 			}
@@ -89,7 +89,7 @@ func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
 func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 	return plan.SafeguardSpec{Name: safeguard.EtcdDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
 		Holds: func(v view.View) error {
-			d := view.HostOrZero(v, name).Facts.Dirs[dir]
+			d := v.HostOrZero(name).Facts.Dirs[dir]
 			r := plan.RefusalSpec{Host: name, Needed: "a directory that only etcd uses"}
 			switch {
 			case isUnrelatedDir(d):
@@ -102,12 +102,12 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 					"do this only while all other members are healthy, and for one member at a time")
 			case isOtherClustersUnit(v, name):
 				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s",
-					view.UnitName(v, name), view.DiscoveryOn(v, name).PeerURL)
+					v.UnitName(name), v.DiscoveryOn(name).PeerURL)
 				r.Hint = advice.Say("correct etcd_peer_port, or give this cluster its own etcd_systemd_unit, " +
 					"etcd_conf and etcd_data")
 			case otherEtcdPID(v, name, dir) != 0:
 				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)",
-					dir, view.UnitName(v, name), otherEtcdPID(v, name, dir))
+					dir, v.UnitName(name), otherEtcdPID(v, name, dir))
 				r.Hint = advice.Say("if it belongs to another cluster, correct etcd_data; otherwise stop it, " +
 					"or set etcd_systemd_unit to its unit")
 			default:
@@ -119,25 +119,25 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 
 // isOtherClustersUnit reports whether a host's unit has neither this cluster's peer port nor its data.
 func isOtherClustersUnit(v view.View, name string) bool {
-	hv, spec := view.HostOrZero(v, name), v.Spec(name)
+	hv, spec := v.HostOrZero(name), v.Spec(name)
 	who, err := view.Identify(view.WALHead(hv.Facts, spec))
 	found := hv.FoundInstallation
 	if err != nil || found == nil {
 		return false
 	}
 	hasOtherPeerPort := found.PeerURL != "" && !strings.HasSuffix(found.PeerURL, fmt.Sprint(":", spec.PeerPort))
-	return who.Cluster != view.OwnClusterID(v) && hasOtherPeerPort
+	return who.Cluster != v.OwnClusterID() && hasOtherPeerPort
 }
 
 // otherEtcdPID returns the PID of an etcd outside the member's unit that has files open in a
 // directory, or zero.
 func otherEtcdPID(v view.View, name, dir string) int {
-	facts := view.HostOrZero(v, name).Facts
+	facts := v.HostOrZero(name).Facts
 	for _, p := range facts.Processes[member.Program] {
 		inside := func(file string) bool {
 			return strings.HasPrefix(file, dir+"/") && !strings.Contains(file, host.AsidePrefix)
 		}
-		isOwnProcess := p.Unit == view.UnitName(v, name) || p.PID == facts.Units[view.UnitName(v, name)].PID
+		isOwnProcess := p.Unit == v.UnitName(name) || p.PID == facts.Units[v.UnitName(name)].PID
 		if !isOwnProcess && slices.ContainsFunc(p.Open, inside) {
 			return p.PID
 		}
@@ -159,7 +159,7 @@ func isSetAside(dir string) bool { return strings.HasPrefix(path.Base(dir), host
 func onlyEtcdData(name, dir string) plan.Safeguard {
 	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SharedDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
 		Holds: func(v view.View) error {
-			d := view.HostOrZero(v, name).Facts.Dirs[dir]
+			d := v.HostOrZero(name).Facts.Dirs[dir]
 			isEtcds := member.HoldsData(d) || isSetAside(dir) // etcd-directory refuses any other
 			if !isEtcds || len(member.OtherFiles(d)) == 0 {
 				return nil
@@ -177,7 +177,7 @@ func onlyEtcdData(name, dir string) plan.Safeguard {
 // DataDirWarnings are for a member that is to be removed: its data is not where the
 // inventory says, or cannot be found.
 func DataDirWarnings(v view.View, name string) []advice.Note {
-	hv, spec := view.HostOrZero(v, name), v.Spec(name)
+	hv, spec := v.HostOrZero(name), v.Spec(name)
 	all := UnrelatedDirWarnings(v, name)
 	for _, c := range view.LayoutConflicts(v) {
 		if c.Host == name && c.AffectsData() {
@@ -185,7 +185,7 @@ func DataDirWarnings(v view.View, name string) []advice.Note {
 		}
 	}
 	m, _ := v.At(name)
-	paths := append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)
+	paths := append(view.DataDirs(spec), v.LayoutOn(name).Conf)
 	isReadable := hv.Reachable() && view.CheckReadableOn(v, name, paths...) == nil
 	if m.Started() && isReadable && len(view.WALHead(hv.Facts, spec)) == 0 {
 		all = append(all, advice.NoteOn(name, "no data of the member on %s was found in %s; if it is elsewhere, "+
@@ -198,7 +198,7 @@ func DataDirWarnings(v view.View, name string) []advice.Note {
 // installationStaysFindable requires that an installation can still be found when its unit is stopped and its
 // configuration is removed. The rest of the run depends on that, and so does a rerun.
 func installationStaysFindable(v view.View, name string) []plan.Safeguard {
-	in, hv := view.InstallationOn(v, name), view.HostOrZero(v, name)
+	in, hv := view.InstallationOn(v, name), v.HostOrZero(name)
 	wasReadFromHost := in.Origin == member.FromHost && !plan.IsHiddenError(in.Problem)
 	siblingShowsLayout := in.Template.From != name && in.Template.From != ""
 	if !wasReadFromHost || siblingShowsLayout {
@@ -236,7 +236,7 @@ var etcdSettingPattern = regexp.MustCompile(`ETCD_|data-dir|-urls`)
 // configBelongsToEtcd requires that a file that only etcd_conf names is a configuration of etcd, before
 // it is replaced or removed.
 func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
-	hv, file := view.HostOrZero(v, name), view.LayoutOn(v, name).Conf
+	hv, file := v.HostOrZero(name), v.LayoutOn(name).Conf
 	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
 	found := hv.FoundInstallation
 	isUsedByUnit := found != nil && found.Conf == file

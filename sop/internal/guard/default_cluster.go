@@ -18,7 +18,7 @@ import (
 func DefaultClusterUnused(name string, afterStop bool) plan.Safeguard {
 	return plan.SafeguardSpec{Name: safeguard.BlankHost, Show: show.OnHost("etcdctl get '' --prefix --keys-only"), Ports: true,
 		Holds: OnHost(name, func(v view.View, _ host.Facts) error {
-			c, exists := view.DefaultClusterOn(v, name)
+			c, exists := v.DefaultClusterOn(name)
 			switch {
 			case !exists:
 				return fmt.Errorf("the cluster that etcd's package started on %s is no longer found", name)
@@ -36,7 +36,7 @@ func describeUse(c view.DefaultCluster) string {
 }
 
 func refuseDefaultCluster(v view.View, name string, c view.DefaultCluster) error {
-	unit := view.UnitName(v, name)
+	unit := v.UnitName(name)
 	keep := advice.Say("choose another host")
 	if c.Stopped {
 		keep = keep.Add(", and start that etcd again: %s", advice.RunOnHost(name, shell.Join("systemctl", "enable", "--now", unit)))
@@ -54,7 +54,7 @@ func refuseDefaultCluster(v view.View, name string, c view.DefaultCluster) error
 
 // CheckNoUsedCluster refuses a host whose default cluster may have data.
 func CheckNoUsedCluster(v view.View, name string) error {
-	if c, exists := view.DefaultClusterOn(v, name); exists && c.Use != "" {
+	if c, exists := v.DefaultClusterOn(name); exists && c.Use != "" {
 		return refuseDefaultCluster(v, name, c)
 	}
 	return nil
@@ -69,7 +69,7 @@ func isInTheWay(v view.View, name string, c view.DefaultCluster) bool {
 // Otherwise it returns empty strings.
 func OnlyOnLocalhost(v view.View) (host, howToListen string) {
 	for _, spec := range v.Wanted.Hosts {
-		h := view.HostOrZero(v, spec.Name)
+		h := v.HostOrZero(spec.Name)
 		found := h.FoundInstallation
 		if found == nil || found.Origin == member.FromHost {
 			return "", ""

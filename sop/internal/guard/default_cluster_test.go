@@ -60,7 +60,7 @@ func TestWhenAUsedDefaultClusterBlocksANewMember(t *testing.T) {
 }
 
 func TestWhichHostRunsEtcdOnlyOnLocalhost(t *testing.T) {
-	found := func(s *fake.Sketch, name string) *view.Discovery { return view.DiscoveryOn(s.View, name) }
+	found := func(s *fake.Sketch, name string) *view.Discovery { return s.View.DiscoveryOn(name) }
 	for _, c := range []struct {
 		name  string
 		given func(*fake.Sketch)

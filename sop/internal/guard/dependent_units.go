@@ -39,12 +39,12 @@ const (
 
 // DependenciesOn returns the dependencies on etcd's unit on a host.
 func DependenciesOn(v view.View, name string) []Dependency {
-	return DependenciesOnUnit(view.HostOrZero(v, name), view.UnitName(v, name))
+	return DependenciesOnUnit(v.HostOrZero(name), v.UnitName(name))
 }
 
 // UnknownDependencies says why DependenciesOn may be incomplete, or returns "".
 func UnknownDependencies(v view.View, name string) []advice.Note {
-	problem := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].DependentsProblem
+	problem := v.HostOrZero(name).Facts.Units[v.UnitName(name)].DependentsProblem
 	if problem == "" {
 		return nil
 	}

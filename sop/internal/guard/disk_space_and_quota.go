@@ -43,7 +43,7 @@ func QuotaHasHeadroom() plan.Safeguard {
 			quota := l.Quota
 			if quota == 0 && l.Answers() {
 				quota = QuotaOf(v, l.Host)
-				if why := view.CheckReadableOn(v, l.Host, view.LayoutOn(v, l.Host).Conf); why != nil {
+				if why := view.CheckReadableOn(v, l.Host, v.LayoutOn(l.Host).Conf); why != nil {
 					hidden = why
 				}
 			}
@@ -63,7 +63,7 @@ func QuotaHasHeadroom() plan.Safeguard {
 
 // QuotaOf is the quota in a member's effective configuration; zero if that is unknown.
 func QuotaOf(v view.View, name string) int64 {
-	c, err := view.SettingsOn(v, name)
+	c, err := v.SettingsOn(name)
 	if err != nil {
 		return 0
 	}
@@ -130,7 +130,7 @@ func QuotaFits(name string) plan.Safeguard {
 			if quota == 0 {
 				quota = QuotaOf(v, h)
 			}
-			if why := view.CheckReadableOn(v, h, view.LayoutOn(v, h).Conf); why != nil {
+			if why := view.CheckReadableOn(v, h, v.LayoutOn(h).Conf); why != nil {
 				hidden = why // the new member's quota is then unknown too
 				if !said {
 					continue

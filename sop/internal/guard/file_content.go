@@ -43,7 +43,7 @@ func WantedContent(v view.View, a plan.Install) ([]byte, error) {
 // clientEnvFor returns etcdctl's environment for a host. An infra host that is not a member uses
 // its own certificate.
 func clientEnvFor(v view.View, name string) config.ClientEnv {
-	l := view.LayoutOn(v, name)
+	l := v.LayoutOn(name)
 	env := config.ClientEnv{
 		Endpoints: v.VoterURLs(),
 		CAFile:    l.CA,
@@ -104,7 +104,7 @@ func IsConfiguredInUnit(l config.Layout) bool {
 
 // ReaderWithPlannedUnit reads a host's settings with the files that step.writeUnit gives it.
 func ReaderWithPlannedUnit(v view.View, name string) *member.Reader {
-	in, r := view.InstallationOn(v, name), view.SettingsReaderOn(v, name)
+	in, r := view.InstallationOn(v, name), v.SettingsReaderOn(name)
 	if UnitInstalled(name)(v) != nil && !IsConfiguredInUnit(in.Layout) {
 		r.Assuming(in.UnitPath(), WantedUnit(in))
 	}
@@ -142,8 +142,8 @@ func RenderConfig(v view.View, name string, m config.Member) ([]byte, error) {
 // EditedSettingsFile returns the new file, after checking that it gives the wanted settings and
 // changes no other.
 func EditedSettingsFile(a plan.EditSettings, v view.View) (host.WriteFile, settings.Values, error) {
-	l := view.LayoutOn(v, a.Host)
-	f := view.HostOrZero(v, a.Host).Facts.Files[l.Conf]
+	l := v.LayoutOn(a.Host)
+	f := v.HostOrZero(a.Host).Facts.Files[l.Conf]
 	w := host.WriteFile{Path: l.Conf, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
 	fail := func(format string, args ...any) (host.WriteFile, settings.Values, error) {
 		return w, nil, plan.RefusalSpec{
@@ -167,7 +167,7 @@ func EditedSettingsFile(a plan.EditSettings, v view.View) (host.WriteFile, setti
 	if w.Content, err = view.InstallationOn(v, a.Host).Edit(f.Content, overrides); err != nil {
 		return fail("%v", err)
 	}
-	after, err := view.SettingsReaderOn(v, a.Host).Assuming(l.Conf, w.Content).Resolve()
+	after, err := v.SettingsReaderOn(a.Host).Assuming(l.Conf, w.Content).Resolve()
 	if err != nil {
 		return fail("the edited configuration would be invalid: %v", err)
 	}
@@ -200,12 +200,12 @@ func wantedCAFile(v view.View, name string) []byte {
 	var others [][]byte
 	first := true
 	for _, h := range from {
-		file := view.LayoutOn(v, h).CA
-		if view.IsRebuilt(v, h) { // the inventory may give the new member another path
-			file = view.DiscoveryOn(v, h).CA
+		file := v.LayoutOn(h).CA
+		if v.IsRebuilt(h) { // the inventory may give the new member another path
+			file = v.DiscoveryOn(h).CA
 		}
-		switch held := view.HostOrZero(v, h).Facts.Files[file].Content; {
-		case !view.TrustsCA(v, held):
+		switch held := v.HostOrZero(h).Facts.Files[file].Content; {
+		case !v.TrustsCA(held):
 		case first:
 			others, first = plan.OtherCAs(v, held), false
 		default:
@@ -233,8 +233,8 @@ func WantedTLSContent(v view.View, a plan.Install) ([]byte, error) {
 	if len(v.Admin.CACert) == 0 {
 		return nil, pki.ErrNoCA
 	}
-	own := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)].Content
-	if view.HasOwnTLSFiles(v, a.Host) && view.TrustsCA(v, own) {
+	own := v.HostOrZero(a.Host).Facts.Files[plan.InstallPath(a)].Content
+	if v.HasOwnTLSFiles(a.Host) && v.TrustsCA(own) {
 		return pki.AddCerts(own, v.Admin.CACert)
 	}
 	return wantedCAFile(v, a.Host), nil
@@ -242,13 +242,13 @@ func WantedTLSContent(v view.View, a plan.Install) ([]byte, error) {
 
 // ServerPair returns the paths of the server certificate and its key on a host.
 func ServerPair(v view.View, h string) view.KeyPair {
-	l := view.LayoutOn(v, h)
+	l := v.LayoutOn(h)
 	return view.KeyPair{Host: h, Role: view.ServerRole, Cert: l.Cert, Key: l.Key}
 }
 
 // InstalledPair returns the pair that an Install writes a file of.
 func InstalledPair(v view.View, a plan.Install) view.KeyPair {
-	for _, p := range view.ManagedPairs(v, a.Host) {
+	for _, p := range v.ManagedPairs(a.Host) {
 		if plan.InstallPath(a) == p.Cert || plan.InstallPath(a) == p.Key {
 			return p
 		}
@@ -259,7 +259,7 @@ func InstalledPair(v view.View, a plan.Install) view.KeyPair {
 // LoginAdmins are the users besides root whom the members' etcdctl.sh logs in.
 func LoginAdmins(v view.View) []string {
 	for _, h := range v.Wanted.Hosts {
-		env, err := config.ParseClientEnv(view.HostOrZero(v, h.Name).Facts.Files[config.EnvPath].Content)
+		env, err := config.ParseClientEnv(v.HostOrZero(h.Name).Facts.Files[config.EnvPath].Content)
 		if err == nil && len(env.Admins) > 0 && env.Check() == nil {
 			return env.Admins
 		}

@@ -120,8 +120,8 @@ func TestUnitInstalled(t *testing.T) {
 
 func TestSettingsLoaded(t *testing.T) {
 	onlyMemberList := func(v *view.View) {
-		content := view.HostOrZero(*v, A).Facts.Files[config.ConfPath].Content
-		v.Admin.Clients.MemberLists = map[string]string{A: view.MemberListEntry(*v, A, content)}
+		content := v.HostOrZero(A).Facts.Files[config.ConfPath].Content
+		v.Admin.Clients.MemberLists = map[string]string{A: v.MemberListEntry(A, content)}
 	}
 	row := ErrorRows(t, guard.SettingsLoaded(A))
 	row("nothing has changed", Voters(1), passes)

@@ -37,7 +37,7 @@ func WithOpening(all []Opening, o Opening, peer string) []Opening {
 // OpeningCommands returns the commands for each packet filter that was found in the way of some openings.
 func OpeningCommands(v view.View, openings []Opening) (commands []advice.Command) {
 	for _, o := range openings {
-		h := view.HostOrZero(v, o.Host)
+		h := v.HostOrZero(o.Host)
 		for _, filter := range h.PacketFilters {
 			for _, line := range o.commandsFor(filter) {
 				commands = append(commands, advice.RunOnHost(o.Host, line))

@@ -100,7 +100,7 @@ func DataRisk(v view.View) string {
 	case !v.Linear:
 	case len(view.RivalCopies(v)) > 0 || SameHash().Holds(v) != nil:
 		return "the hosts do not have the same data"
-	case view.LostHistoryEvidence(v) != "" && !slices.Contains(v.WaivedSafeguards, ClusterIDAsRecorded().Name):
+	case v.LostHistoryEvidence() != "" && !slices.Contains(v.WaivedSafeguards, ClusterIDAsRecorded().Name):
 		return "the cluster has lost writes"
 	case slices.ContainsFunc(v.Voters(), func(m view.Member) bool { return view.DataLossAtRestart(v, v.HostOf(m)) != "" }):
 		return "a member would lose its data at the next restart"

@@ -60,7 +60,7 @@ func PeersReachable(name string) plan.Safeguard {
 // use.
 func NoProxy(name string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.NoProxy, OnHost(name, func(v view.View, facts host.Facts) error {
-		for _, e := range facts.Units[view.UnitName(v, name)].Env {
+		for _, e := range facts.Units[v.UnitName(name)].Env {
 			key, _, _ := strings.Cut(e, "=")
 			if k := strings.ToUpper(key); k == "HTTP_PROXY" || k == "HTTPS_PROXY" || k == "ALL_PROXY" {
 				return plan.RefusalSpec{
@@ -68,7 +68,7 @@ func NoProxy(name string) plan.Safeguard {
 					Found:  "the systemd unit sets " + key,
 					Needed: "no proxy between members",
 					Hint: advice.Say("remove the variable from the unit or its drop-in; to find it: %s",
-						advice.RunOnHost(name, shell.Join("systemctl", "cat", view.UnitName(v, name)))),
+						advice.RunOnHost(name, shell.Join("systemctl", "cat", v.UnitName(name)))),
 				}.Build()
 			}
 		}
@@ -97,7 +97,7 @@ func NotManagedByKubeadm() plan.Safeguard {
 				continue
 			}
 			spec := v.Spec(h.Name)
-			dir, unit := h.Facts.Dirs[spec.DataDir], h.Facts.Units[view.UnitName(v, h.Name)]
+			dir, unit := h.Facts.Dirs[spec.DataDir], h.Facts.Units[v.UnitName(h.Name)]
 			switch kubelet := h.Facts.Units[view.KubeletUnit]; {
 			case view.CheckReadableOn(v, h.Name, view.KubeadmManifest) != nil:
 				hidden = view.CheckReadableOn(v, h.Name, view.KubeadmManifest)
@@ -107,7 +107,7 @@ func NotManagedByKubeadm() plan.Safeguard {
 				kubelet.Load == "loaded" &&
 				!unit.Runs() && !view.InstallationOn(v, h.Name).Own():
 				return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data",
-					view.KubeletUnit, view.UnitName(v, h.Name), spec.DataDir))
+					view.KubeletUnit, v.UnitName(h.Name), spec.DataDir))
 			}
 		}
 		return hidden
@@ -117,7 +117,7 @@ func NotManagedByKubeadm() plan.Safeguard {
 // isEtcdHost reports whether a host has, had or will have a member.
 func isEtcdHost(v view.View, name string) bool {
 	_, wanted := v.Wanted.Host(name)
-	return wanted || view.IsSubject(v, name) || slices.ContainsFunc(v.Members, func(m view.Member) bool { return v.HostOf(m) == name })
+	return wanted || v.IsSubject(name) || slices.ContainsFunc(v.Members, func(m view.Member) bool { return v.HostOf(m) == name })
 }
 
 // ReachableHosts returns the inventory's reachable hosts. A run proceeds without an

@@ -13,7 +13,7 @@ import (
 func NotOutsideUnit(name string) plan.Condition {
 	return func(v view.View) error {
 		if pid := view.PIDOutsideUnit(v, name); pid != 0 {
-			return fmt.Errorf("the member on %s is process %d, which %s does not control", name, pid, view.UnitName(v, name))
+			return fmt.Errorf("the member on %s is process %d, which %s does not control", name, pid, v.UnitName(name))
 		}
 		return nil
 	}

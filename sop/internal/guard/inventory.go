@@ -144,13 +144,13 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 		setsDataAside := t.Kind == plan.ActSetAside && t.DiscardedPath != "" // not a rollout's old copy
 		return t.Kind == plan.ActRemoveMember || t.Kind == plan.ActDelete || setsDataAside
 	})
-	pending := view.PendingChangesOf(v, varname.Port, varname.PeerPort)
-	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Listed || s.Data == view.DataOwn })
+	pending := v.PendingChangesOf(varname.Port, varname.PeerPort)
+	members := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Listed || s.Data == view.DataOwn })
 	isRollingOut := slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 		in := view.InstallationOn(v, h.Name)
 		return slices.Contains(in.Rollout.PeerPorts, view.EndpointPort(in.Wanted.PeerURL))
 	})
-	mayBeOtherCluster := len(view.PendingChangesOf(v, varname.PeerPort)) >= len(members) && !isRollingOut
+	mayBeOtherCluster := len(v.PendingChangesOf(varname.PeerPort)) >= len(members) && !isRollingOut
 	needsSamePorts := adds || (discards && mayBeOtherCluster)
 	return plan.Check(safeguard.InventoryAgrees, func(view.View) error {
 		if len(pending) == 0 || !needsSamePorts {
@@ -185,7 +185,7 @@ func notSecondCluster() plan.Safeguard {
 				hasOtherPorts := differs(varname.Port) && differs(varname.PeerPort)
 				return hasOtherPorts && (differs(varname.Data) || hasOtherName)
 			}
-			isKnownCluster := v.Admin.ClusterID != 0 || view.RolloutHasBegun(v)
+			isKnownCluster := v.Admin.ClusterID != 0 || v.RolloutHasBegun()
 			if isKnownCluster || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {
 				return nil
 			}
@@ -206,7 +206,7 @@ func SpareHosts(v view.View) (names []string) {
 	if _, unlisted := InventoryDrift(v); len(unlisted) > 0 {
 		return nil
 	}
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		hasTraces := s.Report.Answers() || s.Unit.Runs() || s.Data == view.DataOwn
 		if v.Linear && !s.Listed && !hasTraces {
 			names = append(names, s.Host)
@@ -227,7 +227,7 @@ func prependSafeguard(p plan.Plan, s plan.Safeguard) plan.Plan {
 func clientsKnown() plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.InventoryClients, func(v view.View) error {
 		var found []string
-		for _, f := range view.InventoryWarnings(v) {
+		for _, f := range v.InventoryWarnings() {
 			if f.Clients {
 				found = append(found, f.String())
 			}
@@ -248,7 +248,7 @@ func sudoWorks(names []string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.Sudo, func(v view.View) error {
 		var all plan.RefusalList
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-			if h := view.HostOrZero(v, name); h.LacksSudo {
+			if h := v.HostOrZero(name); h.LacksSudo {
 				all = append(all, plan.RefusalSpec{
 					Host:   name,
 					Found:  h.Problem,

@@ -75,7 +75,7 @@ func LearnerStuck(name string) plan.Condition {
 		up, _ := plan.EtcdUptime(v, name) // zero without a process
 		loading := time.Duration(size) * time.Second / learnerBytesPerSecond
 		connecting := roundTripsToConnect * v.LookOf(leader.ID).Took
-		switch active := facts.Units[view.UnitName(v, name)].Active; {
+		switch active := facts.Units[v.UnitName(name)].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
 		case active != "deactivating" && up < PublishTimeout+loading+connecting:

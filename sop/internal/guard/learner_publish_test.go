@@ -79,9 +79,9 @@ func TestLearnerThatNeverPublishes(t *testing.T) {
 					other := v
 					other.Hosts = slices.Clone(v.Hosts)
 					f := &other.Hosts[i].Facts
-					u := f.Units[view.UnitName(v, view.AnyHost)]
+					u := f.Units[v.UnitName(view.AnyHost)]
 					edit(f, &u)
-					f.Units = map[string]host.Unit{view.UnitName(v, view.AnyHost): u}
+					f.Units = map[string]host.Unit{v.UnitName(view.AnyHost): u}
 					return other
 				}
 				young := func(_ *host.Facts, u *host.Unit) {

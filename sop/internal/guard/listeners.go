@@ -26,7 +26,7 @@ func isProven(v view.View, name string, c settings.Config, key string) bool {
 }
 
 func listenersOf(v view.View, name string, c settings.Config) []listener {
-	return []listener{{view.ClientListener(v, name, c), ""}, {view.PeerListener(v, name, c), "peer-"}}
+	return []listener{{v.ClientListener(name, c), ""}, {v.PeerListener(name, c), "peer-"}}
 }
 
 func (l listener) needsTLSFiles(c settings.Config) bool {

@@ -62,12 +62,12 @@ func NoMemberOnHost(name string) plan.Safeguard {
 // a host has only a copy of that data.
 func servesElsewhere(v view.View, m view.Member, name string) bool {
 	home := v.HostOf(m)
-	here, there := view.HostOrZero(v, name).Facts, view.HostOrZero(v, home).Facts
+	here, there := v.HostOrZero(name).Facts, v.HostOrZero(home).Facts
 	who, _ := view.Identify(view.WALHead(there, v.Spec(home)))
-	runsThere := who.Member == m.ID && there.Units[view.UnitName(v, home)].Active == "active"
+	runsThere := who.Member == m.ID && there.Units[v.UnitName(home)].Active == "active"
 	isOtherMachine := here.BootID != there.BootID || here.System.Hostname != there.System.Hostname
-	hereIsKnown := view.HostOrZero(v, name).Reachable()
-	servesThere := runsThere && view.CountsForQuorum(v, m)
+	hereIsKnown := v.HostOrZero(name).Reachable()
+	servesThere := runsThere && v.CountsForQuorum(m)
 	return servesThere && hereIsKnown && isOtherMachine
 }
 
@@ -78,7 +78,7 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 		"if a new member started its own cluster by mistake, " +
 		"add -waive=own-data"
 	return plan.Waivable(plan.Check(safeguard.OwnData, OnHost(name, func(v view.View, facts host.Facts) error {
-		own := view.OwnClusterID(v)
+		own := v.OwnClusterID()
 		if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
 			return plan.RefusalSpec{
 				Host: name,
@@ -88,7 +88,7 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 				Hint:   advice.Say(hint),
 			}.Build()
 		}
-		if c, exists := view.DefaultClusterOn(v, name); exists && c.Written { // it may have our ID
+		if c, exists := v.DefaultClusterOn(name); exists && c.Written { // it may have our ID
 			return plan.RefusalSpec{
 				Host:   name,
 				Found:  describeUse(c),
@@ -100,7 +100,7 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 		if len(head) == 0 {
 			// A member of this cluster has a WAL here before systemd reports it as active.
 			hidden := view.CheckReadableIn(name, facts, view.DataDirs(v.Spec(name))...)
-			isActive := facts.Units[view.UnitName(v, name)].Active == "active"
+			isActive := facts.Units[v.UnitName(name)].Active == "active"
 			if hidden != nil || v.LookAt(name).Answers() || !isActive {
 				return hidden
 			}
@@ -178,7 +178,7 @@ func HasMemberData(name string) plan.Safeguard {
 			found = "the member has lost its raft log"
 		case s.Data == view.DataForeign:
 			found = fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s",
-				view.ID(s.Owner.Cluster), view.ID(view.OwnClusterID(v)))
+				view.ID(s.Owner.Cluster), view.ID(v.OwnClusterID()))
 		case s.Data == view.DataRemoved:
 			found = fmt.Sprintf("the data on this host belongs to member %s, "+
 				"which is not this host's current member",

@@ -19,7 +19,7 @@ func TestNoMemberOnHost(t *testing.T) {
 	withCopy := func() *Site {
 		return Voters(4).Unlist(D).Stop(D).Edit(DirOn(D, DataDir, DataOf(IDOf(C), ClusterID)))
 	}
-	original := view.HostOrZero(Voters(3).View(), C).Facts
+	original := Voters(3).View().HostOrZero(C).Facts
 	sameBoot := FactsOf(D, func(f *host.Facts) { f.BootID = original.BootID })
 	sameName := FactsOf(D, func(f *host.Facts) { f.System.Hostname = original.System.Hostname })
 	onlyAnswers := Reports(func(l *view.Look) {

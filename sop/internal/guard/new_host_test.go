@@ -139,7 +139,7 @@ func TestCertificatesProvided(t *testing.T) {
 }
 
 func TestOneMachineUnderTwoNames(t *testing.T) {
-	first := view.HostOrZero(Voters(1).View(), A).Facts
+	first := Voters(1).View().HostOrZero(A).Facts
 	sameBoot := FactsOf(C, func(f *host.Facts) { f.BootID = first.BootID })
 	sameName := FactsOf(C, func(f *host.Facts) { f.System.Hostname = first.System.Hostname })
 	sameAddresses := FactsOf(C, func(f *host.Facts) { f.Addrs = first.Addrs })

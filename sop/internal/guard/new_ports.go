@@ -52,14 +52,14 @@ func RoutesOfNewMembers(v view.View, joining []string) (all []Route) {
 
 // originOfRun returns the host from which this run connects to a member; see ssh.Client.Through.
 func originOfRun(v view.View, member string) string {
-	if !view.CallerOf(v).Tunnel {
+	if !v.Caller().Tunnel {
 		return ""
 	}
 	if _, isListed := v.Wanted.Host(member); isListed {
 		return member
 	}
 	for _, h := range v.Wanted.Hosts {
-		if view.HostOrZero(v, h.Name).Reachable() {
+		if v.HostOrZero(h.Name).Reachable() {
 			return h.Name
 		}
 	}
@@ -75,7 +75,7 @@ func connectedClientHosts(v view.View) (names []string) {
 	}
 	for _, h := range v.Hosts {
 		isWaived := slices.Contains(waived, safeguard.OnHost(safeguard.ClientReaches, h.Name))
-		if len(view.Connections(h)) > 0 && view.ConnectionsWork(h) && !isWaived {
+		if len(h.Connections()) > 0 && h.ConnectionsWork() && !isWaived {
 			names = append(names, h.Name)
 		}
 	}
@@ -165,7 +165,7 @@ func addressesOf(v view.View, name string) (all []string) {
 		}
 		return slices.DeleteFunc(all, view.IsHostName)
 	}
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, ip := range []string{view.HostOfURL(v.PeerURL(name)), h.Listen, v.Spec(name).IP} {
 		if !view.IsHostName(ip) {
 			return []string{ip}

@@ -185,7 +185,7 @@ func TestWhichStartsAreCheckedBeforeTheFirstChange(t *testing.T) {
 }
 
 func TestOnlyARunningMemberIsAdvisedToReload(t *testing.T) {
-	safe := guard.StartSafeguards(C, func(v view.View) *member.Reader { return view.SettingsReaderOn(v, C) })[0]
+	safe := guard.StartSafeguards(C, func(v view.View) *member.Reader { return v.SettingsReaderOn(C) })[0]
 	dangerous := ConfLine(C, "force-new-cluster: true")
 	require.ErrorContains(t, hintOf(safe)(Voters(3).Edit(dangerous).View()), "reloadConfig")
 	require.NotContains(t, hintOf(safe)(Voters(3).Edit(dangerous).Stop(C).View()).Error(), "reloadConfig")

@@ -19,9 +19,9 @@ func NothingElsePending(m view.Member) plan.Safeguard {
 	s.Holds = func(v view.View) error {
 		now, listed := v.ByID(m.ID)
 		switch {
-		case listed && view.IsJoining(now):
+		case listed && now.IsJoining():
 			return nil
-		case !listed || !view.CountsForQuorum(v, now):
+		case !listed || !v.CountsForQuorum(now):
 			v.Members = v.Voters()
 		}
 		return NothingPending().Holds(v)
@@ -46,7 +46,7 @@ func OneClusterIgnoring(name string) plan.Safeguard {
 	return IgnoringReports(OneCluster(name), func(v view.View, l view.Look) bool {
 		m, _ := v.At(name) // a member that is not listed has not started
 		hasOwnCluster := l.Host == name && l.ClusterID != v.ClusterID()
-		return hasOwnCluster && view.IsJoining(m)
+		return hasOwnCluster && m.IsJoining()
 	})
 }
 

@@ -43,7 +43,7 @@ func CanListen(v view.View, a plan.Install) []plan.Safeguard {
 			Host: a.Host,
 			Found: fmt.Sprintf("etcd would listen on %s, but no interface of the host has that address "+
 				"(cannot assign requested address); the host has %s",
-				address, strings.Join(view.HostOrZero(v, a.Host).Facts.Addrs, ", ")),
+				address, strings.Join(v.HostOrZero(a.Host).Facts.Addrs, ", ")),
 			Needed: "an address of the host itself in " + listener.Key,
 			Hint: advice.Say("behind NAT, name the host by its private address, and set ansible_host: " + address +
 				" for SSH; if this machine cannot reach the private address, add -tunnel"),
@@ -76,7 +76,7 @@ func BindTrial(v view.View, name string) host.Trial {
 	if sharePorts {
 		args = append(args, "--"+reusePort+"=true")
 	}
-	return host.Trial{Program: view.LayoutOn(v, name).Binary, Args: args}
+	return host.Trial{Program: v.LayoutOn(name).Binary, Args: args}
 }
 
 var listenError = regexp.MustCompile(`listen tcp[^"\n]*`)

@@ -25,7 +25,7 @@ func MayHaveEtcd(v view.View, name string) bool {
 	if !ok || !hv.Reachable() {
 		return true
 	}
-	if hv.Facts.Units[view.UnitName(v, name)].Runs() {
+	if hv.Facts.Units[v.UnitName(name)].Runs() {
 		return true
 	}
 	for _, d := range EtcdDirs(v, name) {
@@ -60,7 +60,7 @@ func ProgramSources(v view.View, h string) []view.HostView {
 	for _, m := range v.LivingVoters() {
 		running = append(running, v.LookOf(m.ID).Version)
 	}
-	platform := view.HostOrZero(v, h).Facts.System.Platform
+	platform := v.HostOrZero(h).Facts.System.Platform
 	return slices.DeleteFunc(SiblingsWithEtcd(v, h), func(o view.HostView) bool {
 		version := o.Facts.Etcd.Version
 		hasSamePlatform := platform != "" && o.Facts.System.Platform == platform

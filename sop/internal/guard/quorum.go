@@ -19,7 +19,7 @@ func NothingPending(except ...string) plan.Safeguard {
 		for _, m := range v.Members {
 			h := v.HostOf(m)
 			isExempt := slices.Contains(except, h) && HasStandardPeerURL(v, m)
-			if isExempt || !view.IsJoining(m) {
+			if isExempt || !m.IsJoining() {
 				continue
 			}
 			what := "learner"
@@ -111,16 +111,16 @@ func CanRestart(name string) plan.Safeguard {
 func KeepsQuorum(names ...string) plan.Safeguard {
 	isStopped := func(s view.MemberState) bool { return slices.Contains(names, s.Host) }
 	return plan.Check(safeguard.Votes, func(v view.View) error {
-		voters := view.MemberStatesWhere(v, func(s view.MemberState) bool { return mayVote(v, s) })
+		voters := v.MemberStatesWhere(func(s view.MemberState) bool { return mayVote(v, s) })
 		before := len(voters)
 		after := len(slices.DeleteFunc(voters, isStopped))
-		quorum := view.Quorum(view.ClusterSize(v))
+		quorum := view.Quorum(v.ClusterSize())
 		mayServe := v.Linear || before >= quorum
 		if !mayServe || after >= quorum || after == before {
 			return nil
 		}
 		return plan.RefusalSpec{
-			Found:  fmt.Sprintf("%d of %d voters would be left", after, view.ClusterSize(v)),
+			Found:  fmt.Sprintf("%d of %d voters would be left", after, v.ClusterSize()),
 			Needed: fmt.Sprintf("%d running voters", quorum),
 			Hint: advice.Say("stop fewer members, or start the stopped ones first; "+
 				"to stop the whole cluster for a planned outage: %s", advice.Run(advice.TargetStopCluster)),
@@ -134,9 +134,9 @@ func mayVote(v view.View, s view.MemberState) bool {
 		return false
 	}
 	if v.Linear {
-		return s.Alive && view.CountsForQuorum(v, s.Member)
+		return s.Alive && v.CountsForQuorum(s.Member)
 	}
-	if view.HasLeftPeerAddress(v, s.Host) && CheckNoClones(v) == nil { // its peers cannot reach it
+	if v.HasLeftPeerAddress(s.Host) && CheckNoClones(v) == nil { // its peers cannot reach it
 		return false
 	}
 	mayBeMember := s.Listed || !v.Exists()
@@ -145,7 +145,7 @@ func mayVote(v view.View, s view.MemberState) bool {
 }
 
 // hasVote reports whether a member is a voter that counts toward the quorum now.
-func hasVote(v view.View, m view.Member) bool { return !m.Learner && view.CountsForQuorum(v, m) }
+func hasVote(v view.View, m view.Member) bool { return !m.Learner && v.CountsForQuorum(m) }
 
 // SettledToAdd and SettledToRemove require a quorum of the new cluster size. The new member,
 // and voters that have not been up for etcd's HealthInterval, count as dead. etcd makes the

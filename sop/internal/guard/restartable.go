@@ -24,7 +24,7 @@ func restartSafeguards(name string, reader func(view.View) *member.Reader) []pla
 		switch {
 		case err != nil:
 			return nil
-		case view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active != "active": // only the others can be harmed
+		case v.HostOrZero(name).Facts.Units[v.UnitName(name)].Active != "active": // only the others can be harmed
 			return checkQuotaFits(v, name, c)
 		}
 		return cmp.Or(CheckListenersOpen(v, name, c), checkListenersReachable(v, name, c), CheckSettingsHarmless(v, name, c))
@@ -56,7 +56,7 @@ func RollbackSafeguards(name string, earlier func(view.View) *member.Reader) []p
 // accessSafeguards refuse before the first change if a running member lacks a prerequisite of its start, or
 // the access to a file. If the plan writes files there, that may repair it, and the trial before the stop decides.
 func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
-	tried := view.RestartCheckOf(v, name)
+	tried := v.RestartCheckOf(name)
 	if tried.Fault != view.FaultAccess && tried.Fault != view.FaultPrerequisite {
 		return nil
 	}

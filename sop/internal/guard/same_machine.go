@@ -48,7 +48,7 @@ func secondName(v view.View, name string) string {
 
 // isSameMachine reports whether two hosts are known to be one. Containers share their boot ID.
 func isSameMachine(v view.View, a, b string) bool {
-	x, y := view.HostOrZero(v, a).Facts, view.HostOrZero(v, b).Facts
+	x, y := v.HostOrZero(a).Facts, v.HostOrZero(b).Facts
 	if x.BootID == "" || x.BootID != y.BootID {
 		return false
 	}

@@ -26,7 +26,7 @@ func sharedGroupWarning(pl plan.Plan, v view.View) string {
 		case isListed != edit.Remove, isTakenBack: // the group stays as it is
 		case edit.Remove && slices.Contains(databases, edit.Host):
 			removed = textfmt.AppendNew(removed, edit.Host)
-		case !edit.Remove && !view.HasPostgres(view.HostOrZero(v, edit.Host)):
+		case !edit.Remove && !v.HostOrZero(edit.Host).HasPostgres():
 			added = textfmt.AppendNew(added, edit.Host)
 		}
 	}
@@ -59,8 +59,8 @@ func databasesOnlyInEtcdGroup(v view.View) (names []string) {
 	}
 	isSeen := false
 	for _, spec := range v.Wanted.Hosts {
-		h := view.HostOrZero(v, spec.Name)
-		mayHaveDatabase := view.HasPostgres(h) || !h.Reachable()
+		h := v.HostOrZero(spec.Name)
+		mayHaveDatabase := h.HasPostgres() || !h.Reachable()
 		if mayHaveDatabase && inv.IsOnlyDatabaseGroup(v.Wanted.Name, spec.Name) {
 			names = append(names, spec.Name)
 			isSeen = isSeen || h.Reachable()

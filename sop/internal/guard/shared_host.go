@@ -23,7 +23,7 @@ func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 	pending := map[string][]plan.Act{}
 	for _, s := range p.Steps() {
 		name := plan.HostOfAct(s.Act)
-		mayAffectOthers := view.IsSharedHost(v, name) || IsReboot(s.Act)
+		mayAffectOthers := v.IsSharedHost(name) || IsReboot(s.Act)
 		if mayAffectOthers && s.Until(v) != nil {
 			hosts = textfmt.AppendNew(hosts, name)
 			pending[name] = append(pending[name], s.Act)
@@ -40,7 +40,7 @@ func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 		if others := otherMemberUnits(v, name); len(others) > 0 && slices.ContainsFunc(acts, IsReboot) {
 			return refuseReboot(name, others)
 		}
-		for _, other := range view.OtherMembersOn(v, name) {
+		for _, other := range v.OtherMembersOn(name) {
 			var changed []string
 			for _, a := range acts {
 				changed = textfmt.AppendNew(changed, partsChangedBy(v, a, other)...)
@@ -66,13 +66,13 @@ func IsReboot(a plan.Act) bool {
 // otherMemberUnits returns where the members of other clusters run on a host. If this cluster has no member
 // there, as on a database host, every etcd process counts.
 func otherMemberUnits(v view.View, name string) (units []string) {
-	for _, other := range view.OtherMembersOn(v, name) {
+	for _, other := range v.OtherMembersOn(name) {
 		units = textfmt.AppendNew(units, other.Unit)
 	}
-	if view.IsMemberHost(v, name) {
+	if v.IsMemberHost(name) {
 		return units
 	}
-	for _, process := range view.HostOrZero(v, name).Facts.Processes[member.Program] {
+	for _, process := range v.HostOrZero(name).Facts.Processes[member.Program] {
 		units = textfmt.AppendNew(units, cmp.Or(process.Unit, fmt.Sprintf("process %d", process.PID)))
 	}
 	return units
@@ -94,7 +94,7 @@ func partsChangedBy(v view.View, a plan.Act, other member.Installation) (parts [
 	if act, isSystemctl := on.Act.(host.Systemctl); isSystemctl && act.Unit == other.Unit {
 		return []string{other.Unit}
 	}
-	resolved := func(path string) string { return view.RealPath(v, plan.HostOfAct(a), path) }
+	resolved := func(path string) string { return v.RealPath(plan.HostOfAct(a), path) }
 	for _, changed := range plan.ChangedPaths(a, v) {
 		if changed == "" {
 			continue
@@ -144,7 +144,7 @@ func checkPortsAreInInventory(v view.View, name string) error {
 // ownInstallationHint says how a new member can share a host with that of another cluster.
 func ownInstallationHint(v view.View, name string) advice.Text {
 	variables := []string{varname.SystemdUnit, varname.Conf, varname.Data, varname.Port, varname.PeerPort}
-	if view.LayoutOn(v, view.AnyHost).TLS {
+	if v.LayoutOn(view.AnyHost).TLS {
 		variables = append(variables, "etcd_ca_file", "etcd_cert_file", "etcd_key_file")
 	}
 	return advice.Say(fmt.Sprintf("to share the host, give %s values that the other member does not use for %s "+

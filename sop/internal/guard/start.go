@@ -44,17 +44,17 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			if on, _ := s.Act.(plan.On); !t.StartsEtcd || !plan.IsEtcdUnit(v, on) {
 				continue
 			}
-			if plan.TakesDown(s.Act) && !view.IsMemberHost(v, t.Host) {
+			if plan.TakesDown(s.Act) && !v.IsMemberHost(t.Host) {
 				continue
 			}
 			now := func(v view.View) *member.Reader {
-				r := view.SettingsReaderOn(v, t.Host)
+				r := v.SettingsReaderOn(t.Host)
 				r.AsLoaded = true
 				return r
 			}
 			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, safeguards(t.Host, now))
 			if plan.TakesDown(s.Act) { // a reboot loads the unit's files as they are on the disk
-				onDisk := func(v view.View) *member.Reader { return view.SettingsReaderOn(v, t.Host) }
+				onDisk := func(v view.View) *member.Reader { return v.SettingsReaderOn(t.Host) }
 				p.Stages[i].Steps[j].Needs = slices.Concat(p.Stages[i].Steps[j].Needs, safeguards(t.Host, onDisk))
 			}
 			isDone := s.Until(v) == nil && !slices.Contains(stopped, t.Host)
@@ -108,7 +108,7 @@ func writtenSettingsFile(v view.View, a plan.Act) (file string, content []byte, 
 
 // ReaderAfterWrites reads a host's settings as some steps will leave them.
 func ReaderAfterWrites(v view.View, name string, steps []plan.Step) *member.Reader {
-	r := view.SettingsReaderOn(v, name)
+	r := v.SettingsReaderOn(name)
 	for _, s := range steps {
 		if plan.HostOfAct(s.Act) != name {
 			continue
@@ -131,7 +131,7 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 			}
 			hint := advice.Say(fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name))
 			m, _ := v.At(name)
-			isEditable := key == "force-new-cluster" && c.Sources[key] == view.LayoutOn(v, name).Conf
+			isEditable := key == "force-new-cluster" && c.Sources[key] == v.LayoutOn(name).Conf
 			if isEditable && v.Alive(m) {
 				hint = hint.Add("; this removes it and applies the inventory's settings there: %s",
 					advice.ReloadConfig().With(advice.FlagSettings).WithValue(advice.FlagOnly, name))
@@ -149,7 +149,7 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 	readable := plan.Waivable(plan.SafeguardSpec{Name: safeguard.SettingsReadable, Show: settingsFiles,
 		Holds: func(v view.View) error {
 			c, err := reader(v).Resolve()
-			if tried := view.RestartCheckOf(v, name); err == nil && tried.RejectsSettings() && maps.Equal(tried.Settings, c.Values) {
+			if tried := v.RestartCheckOf(name); err == nil && tried.RejectsSettings() && maps.Equal(tried.Settings, c.Values) {
 				return plan.RefusalSpec{
 					Host:   name,
 					Found:  tried.SettingsError,
@@ -209,7 +209,7 @@ func UnitReadsConfig(name string) plan.Safeguard {
 		if _, err := l.Configured(); err == nil || l.Problem != nil { // settings-readable reports a Problem
 			return nil
 		}
-		u := view.HostOrZero(v, name).Facts.Units[l.Unit]
+		u := v.HostOrZero(name).Facts.Units[l.Unit]
 		return plan.RefusalSpec{
 			Host:   name,
 			Found:  fmt.Sprintf("%s starts etcd without the member's configuration", u.Path),

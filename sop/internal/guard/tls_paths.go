@@ -16,7 +16,7 @@ import (
 // the member uses. A file with two uses is usually a mistyped path, which a new file does not repair.
 func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
 	return plan.Check(safeguard.TLSPaths, func(v view.View) error {
-		values, dir := settings.Values{}, view.SettingsReaderOn(v, name).Start().Dir
+		values, dir := settings.Values{}, v.SettingsReaderOn(name).Start().Dir
 		for _, use := range tlsUses() {
 			values[use.setting] = member.Absolute(dir, view.InstallationOn(v, name).Next.Values[use.setting])
 		}

@@ -50,7 +50,7 @@ func FileInstalled(a plan.Install) plan.Condition {
 		if !bytes.Equal(f.Content, want) {
 			return fmt.Errorf("%s on %s does not have the expected contents", plan.InstallPath(a), a.Host)
 		}
-		if a.File == view.Conf && view.ConfIsClosedToEtcd(v, a.Host) {
+		if a.File == view.Conf && v.ConfIsClosedToEtcd(a.Host) {
 			return fmt.Errorf("%s on %s is %s:%s %04o, so etcd cannot read it",
 				plan.InstallPath(a), a.Host, f.Owner, f.Group, f.Mode.Perm())
 		}
@@ -157,7 +157,7 @@ func checkTLSFileInstalled(v view.View, a plan.Install, facts host.Facts) error 
 		}
 		return nil
 	}
-	f, user := facts.Files[plan.InstallPath(a)], view.LayoutOn(v, a.Host).User
+	f, user := facts.Files[plan.InstallPath(a)], v.LayoutOn(a.Host).User
 	switch want, err := WantedTLSContent(v, a); {
 	case !f.Exists:
 		return fmt.Errorf("%s does not exist on %s", plan.InstallPath(a), a.Host)
@@ -165,7 +165,7 @@ func checkTLSFileInstalled(v view.View, a plan.Install, facts host.Facts) error 
 		return err
 	case !bytes.Equal(f.Content, want):
 		return fmt.Errorf("%s on %s does not have the expected contents", plan.InstallPath(a), a.Host)
-	case !view.HasOwnTLSFiles(v, a.Host) && view.IsClosedTo(user, f):
+	case !v.HasOwnTLSFiles(a.Host) && view.IsClosedTo(user, f):
 		return fmt.Errorf("%s on %s cannot be read by the user %s", plan.InstallPath(a), a.Host, user)
 	}
 	return nil
@@ -199,7 +199,7 @@ func GlobMatches(name, pattern, file string) plan.Condition {
 // HasContent holds when a file on a host has exactly this content.
 func HasContent(name, file string, content []byte) plan.Condition {
 	return plan.All(FileExists(name, file), func(v view.View) error {
-		if !bytes.Equal(view.HostOrZero(v, name).Facts.Files[file].Content, content) {
+		if !bytes.Equal(v.HostOrZero(name).Facts.Files[file].Content, content) {
 			return fmt.Errorf("%s on %s does not have the expected contents", file, name)
 		}
 		return nil

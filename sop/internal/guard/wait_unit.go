@@ -49,7 +49,7 @@ func UnitRanFor(name string, d time.Duration) plan.Condition {
 // UnitStartedAfter holds when etcd on a host was started after t, and no other process serves in its place.
 func UnitStartedAfter(name string, t time.Time) plan.Condition {
 	return OnHost(name, func(v view.View, h host.Facts) error {
-		u := h.Units[view.UnitName(v, name)]
+		u := h.Units[v.UnitName(name)]
 		hv, _ := v.Host(name)
 		if u.PID == 0 || !u.Since.Add(-hv.Skew).After(t) {
 			err := fmt.Errorf("etcd on %s has not been restarted since %s", name, t.Format(time.TimeOnly))
@@ -65,8 +65,8 @@ func UnitStartedAfter(name string, t time.Time) plan.Condition {
 // UnitRunning holds when the unit is running or is about to start.
 func UnitRunning(name string) plan.Condition {
 	return OnHost(name, func(v view.View, facts host.Facts) error {
-		if u := facts.Units[view.UnitName(v, name)]; !u.Runs() {
-			return fmt.Errorf("%s on %s is %s (%s)%s", view.UnitName(v, name), name, u.Active, u.Sub, ExitStatusSuffix(u))
+		if u := facts.Units[v.UnitName(name)]; !u.Runs() {
+			return fmt.Errorf("%s on %s is %s (%s)%s", v.UnitName(name), name, u.Active, u.Sub, ExitStatusSuffix(u))
 		}
 		return nil
 	})
@@ -87,8 +87,8 @@ func ExitStatusSuffix(u host.Unit) string {
 // UnitStopped holds when the unit has no process and systemd will not start one.
 func UnitStopped(name string) plan.Condition {
 	return OnHost(name, func(v view.View, facts host.Facts) error {
-		if u := facts.Units[view.UnitName(v, name)]; u.Runs() {
-			return fmt.Errorf("%s on %s is %s", view.UnitName(v, name), name, u.Active)
+		if u := facts.Units[v.UnitName(name)]; u.Runs() {
+			return fmt.Errorf("%s on %s is %s", v.UnitName(name), name, u.Active)
 		}
 		return nil
 	})
@@ -98,13 +98,13 @@ func UnitStopped(name string) plan.Condition {
 // or masked.
 func UnitFileState(name string, want ...string) plan.Condition {
 	return OnHost(name, func(v view.View, facts host.Facts) error {
-		u := facts.Units[view.UnitName(v, name)]
+		u := facts.Units[v.UnitName(name)]
 		got := u.Enabled
 		if u.Load == "masked" {
 			got = "masked"
 		}
 		if !slices.Contains(want, got) {
-			return fmt.Errorf("%s on %s is %q, not %s", view.UnitName(v, name), name, got, strings.Join(want, " or "))
+			return fmt.Errorf("%s on %s is %q, not %s", v.UnitName(name), name, got, strings.Join(want, " or "))
 		}
 		return nil
 	})
@@ -113,7 +113,7 @@ func UnitFileState(name string, want ...string) plan.Condition {
 // UnitLoaded holds when systemd has loaded the current unit files.
 func UnitLoaded(name string) plan.Condition {
 	return OnHost(name, func(v view.View, facts host.Facts) error {
-		if facts.Units[view.UnitName(v, name)].Stale {
+		if facts.Units[v.UnitName(name)].Stale {
 			return fmt.Errorf("systemd on %s has not reloaded the changed unit", name)
 		}
 		return nil
@@ -139,7 +139,7 @@ func UnitInstalled(name string) plan.Condition {
 		return FileInstalled(plan.Install{
 			Host: name,
 			File: view.UnitFile,
-			At:   view.CustomPath(v, name, view.UnitFile),
+			At:   v.CustomPath(name, view.UnitFile),
 		})(v)
 	})
 }
@@ -149,7 +149,7 @@ func UnitInstalled(name string) plan.Condition {
 // are by the host's clock.
 func ConfigLoaded(name string) plan.Condition {
 	return OnHost(name, func(v view.View, _ host.Facts) error {
-		if conf := view.LayoutOn(v, name).Conf; view.IsNewerThanProcess(v, name, conf) {
+		if conf := v.LayoutOn(name).Conf; v.IsNewerThanProcess(name, conf) {
 			return fmt.Errorf("%s on %s was changed since etcd started", conf, name)
 		}
 		return nil
@@ -159,7 +159,7 @@ func ConfigLoaded(name string) plan.Condition {
 // SettingsLoaded is ConfigLoaded without etcdrill's own updates of the member list.
 func SettingsLoaded(name string) plan.Condition {
 	return func(v view.View) error {
-		if view.HostOrZero(v, name).Reachable() && !view.ChangedSinceStart(v, name, view.LayoutOn(v, name).Conf) {
+		if v.HostOrZero(name).Reachable() && !v.ChangedSinceStart(name, v.LayoutOn(name).Conf) {
 			return nil
 		}
 		return ConfigLoaded(name)(v)
@@ -169,8 +169,8 @@ func SettingsLoaded(name string) plan.Condition {
 // NotMasked holds when etcd's unit on a host is not masked, so that systemd may start it.
 func NotMasked(name string) plan.Condition {
 	return OnHost(name, func(v view.View, facts host.Facts) error {
-		if facts.Units[view.UnitName(v, name)].Load == "masked" {
-			return fmt.Errorf("%s on %s is masked", view.UnitName(v, name), name)
+		if facts.Units[v.UnitName(name)].Load == "masked" {
+			return fmt.Errorf("%s on %s is masked", v.UnitName(name), name)
 		}
 		return nil
 	})

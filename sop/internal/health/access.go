@@ -13,11 +13,11 @@ import (
 // EveryAttemptFails returns one error if no member answers, and each one that is up fails
 // in one of these ways.
 func EveryAttemptFails(v view.View, kinds ...view.ConnFailure) (problem string) {
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		switch {
-		case view.FailedWith(s.Report, kinds...):
+		case s.Report.FailedWith(kinds...):
 			problem = textfmt.FirstLine(s.Report.Problem)
-		case s.Report.Answers() || view.FailedWith(s.Report, view.FailedTLS):
+		case s.Report.Answers() || s.Report.FailedWith(view.FailedTLS):
 			return ""
 		}
 	}
@@ -29,13 +29,13 @@ func AdminHostLockedOut(v view.View) bool {
 	if v.Exists() {
 		return view.IsQuorumCheckDenied(v)
 	}
-	lacksLogin := view.FirstAuthRejection(v) != nil
+	lacksLogin := v.FirstAuthRejection() != nil
 	return lacksLogin || CAExpired(v) || AdminTLSProblem(v) != "" || InventoryURLMismatch(v) != ""
 }
 
 // AdminTLSProblem returns the error with which the admin host's CA or certificate keeps it from every member, or "".
 func AdminTLSProblem(v view.View) string {
-	if problem := EveryAttemptFails(v, view.FailedUnknownAuthority); problem != "" && !view.IsOwnCAInUse(v) {
+	if problem := EveryAttemptFails(v, view.FailedUnknownAuthority); problem != "" && !v.IsOwnCAInUse() {
 		return problem
 	}
 	return ClientCertificateProblem(v)
@@ -55,7 +55,7 @@ func membersMayRejectAnyCertificate(v view.View) bool {
 	if onLocalhost, _ := guard.OnlyOnLocalhost(v); onLocalhost != "" {
 		return true
 	}
-	states := view.MemberStates(v)
+	states := v.MemberStates()
 	mayHaveData := func(s view.MemberState) bool { return s.Data != view.DataMissing }
 	if !slices.ContainsFunc(states, mayHaveData) {
 		return true
@@ -65,17 +65,17 @@ func membersMayRejectAnyCertificate(v view.View) bool {
 
 // cannotUseCA reports whether a member lacks the cluster's CA, may not open its files, or has not loaded them.
 func cannotUseCA(v view.View, s view.MemberState) bool {
-	lacksAccess := view.RestartCheckOf(v, s.Host).Fault == view.FaultAccess
-	return view.TrustProblem(v, s.Host) != nil || lacksAccess || view.HasUnloadedCA(v, s)
+	lacksAccess := v.RestartCheckOf(s.Host).Fault == view.FaultAccess
+	return view.TrustProblem(v, s.Host) != nil || lacksAccess || v.HasUnloadedCA(s)
 }
 
 // ClockProblem describes the clock of a member that rejects the admin host's certificate, if that clock is the
 // likely reason. Otherwise it returns "".
 func ClockProblem(v view.View, s view.MemberState) string {
 	const tolerated = time.Hour // certificates are valid that long before they are issued
-	skew := view.HostOrZero(v, s.Host).Skew
-	hasOtherReason := view.FailedWith(s.Report, view.FailedClientCAUnknown) || view.TrustProblem(v, s.Host) != nil
-	if skew.Abs() < tolerated || hasOtherReason || !view.FailedWith(s.Report, view.FailedClientRejected) {
+	skew := v.HostOrZero(s.Host).Skew
+	hasOtherReason := s.Report.FailedWith(view.FailedClientCAUnknown) || view.TrustProblem(v, s.Host) != nil
+	if skew.Abs() < tolerated || hasOtherReason || !s.Report.FailedWith(view.FailedClientRejected) {
 		return ""
 	}
 	direction := "ahead of"

@@ -22,7 +22,7 @@ func onRecord(c view.AddressChange) viewtest.Change {
 }
 
 func TestWhichAddressesHaveChanged(t *testing.T) {
-	row := viewtest.Rows(t, func(v view.View) string { return view.DescribeAddressChanges(view.AddressChanges(v)) })
+	row := viewtest.Rows(t, func(v view.View) string { return view.DescribeAddressChanges(v.AddressChanges()) })
 	const changed = oldAddress + " is now " + A
 	keepsOld := func(n *node) { n.Facts.Addrs = append(n.Facts.Addrs, oldAddress) }
 	row("none has", stopped(), "")

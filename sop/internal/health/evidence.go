@@ -25,7 +25,7 @@ func Evidence(v view.View, s view.MemberState) []advice.Note {
 	if misplaced := MisplacedData(v, s); misplaced != "" && !s.Alive {
 		lines = append(lines, misplaced)
 	}
-	if view.FailedWith(s.Report, view.FailedLoginTimeout) {
+	if s.Report.FailedWith(view.FailedLoginTimeout) {
 		lines = append(lines, "etcdrill cannot log in on "+s.Host+": "+textfmt.FirstLine(s.Report.Problem))
 	} else if runsSteadily(v, s) && !s.Report.Answers() {
 		lines = append(lines, FailedConnection{"the admin host", v.ClientURL(s.Host), s.Report.Problem}.String())
@@ -63,12 +63,12 @@ func IsTroubled(s view.MemberState) bool {
 
 // HasJustStarted reports whether a member's process is so young that it may be one of a crash loop.
 func HasJustStarted(v view.View, s view.MemberState) bool {
-	return s.Unit.PID != 0 && view.HostOrZero(v, s.Host).Facts.Clock.Sub(s.Unit.Since) < service.YoungProcess
+	return s.Unit.PID != 0 && v.HostOrZero(s.Host).Facts.Clock.Sub(s.Unit.Since) < service.YoungProcess
 }
 
 // MemberService describes the etcd on a host as a service.
 func MemberService(v view.View, s view.MemberState) service.Service {
-	in, spec, facts := view.InstallationOn(v, s.Host), v.Spec(s.Host), view.HostOrZero(v, s.Host).Facts
+	in, spec, facts := view.InstallationOn(v, s.Host), v.Spec(s.Host), v.HostOrZero(s.Host).Facts
 	q := host.Service{Name: in.Unit, Unit: in.Unit, PID: s.Unit.PID, Dirs: view.DataDirs(spec)}
 	for _, output := range settings.Items(in.Next.Values["log-outputs"]) {
 		if path.IsAbs(output) {
@@ -102,7 +102,7 @@ func FailedConnections(v view.View, l view.PeerLink) (all []FailedConnection) {
 // FailedPeerConnections returns the failed connections from a host to the members that run. A member
 // that does not run explains by itself why it cannot be reached.
 func FailedPeerConnections(v view.View, from string) (all []FailedConnection) {
-	for _, to := range view.MemberStates(v) {
+	for _, to := range v.MemberStates() {
 		problem, tried := view.PeerLink{from, to.Host}.DialResult(v, 0)
 		hasFailed := tried && problem != ""
 		if hasFailed && to.Host != from && shouldAcceptPeers(v, to) {
@@ -129,10 +129,10 @@ func BlockedPeers(v view.View, name string) (all []FailedConnection) {
 // there. The network to the admin host then explains nothing.
 func SilentOnOwnHosts(v view.View) bool {
 	isSilent := func(s view.MemberState) bool {
-		problem := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)].Problem
+		problem := v.HostOrZero(s.Host).Facts.HTTP[VersionURL(v, s.Host)].Problem
 		return view.HostFailedWith(problem, view.FailedNoAnswer) || view.HostFailedWith(problem, view.FailedRefused)
 	}
 	answers := func(s view.MemberState) bool { return answersOnlyLocally(v, s) }
-	states := view.MemberStates(v)
+	states := v.MemberStates()
 	return slices.ContainsFunc(states, isSilent) && !slices.ContainsFunc(states, answers)
 }

@@ -12,7 +12,7 @@ import (
 // configuration names.
 func StrayHosts(v view.View) (names []string) {
 	add := func(url string) {
-		h := view.HostOfStoredURL(v, url)
+		h := v.HostOfStoredURL(url)
 		_, wanted := v.Wanted.Host(h)
 		_, removed := v.Admin.Removed[h]
 		isElsewhere := !wanted && !removed && !view.IsHostLocal(url)

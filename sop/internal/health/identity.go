@@ -214,7 +214,7 @@ func clientURLClaims(v view.View, s view.MemberState) []claim {
 	wanted := v.ClientURL(s.Host)
 	conf, _ := view.InstallationOn(v, s.Host).Configured()
 	all := configClaims(v, s.Host, ClientURL, conf.ClientURL, wanted)
-	if view.FailedWith(s.Report, view.FailedPlainHTTP) {
+	if s.Report.FailedWith(view.FailedPlainHTTP) {
 		all = append(all, claim{source: inAnswer, value: "http://" + view.WithoutScheme(wanted), wrong: true})
 	}
 	if s.Listed {
@@ -243,7 +243,7 @@ func onlyListShowsLoopback(v view.View, s view.MemberState) bool {
 }
 
 func configNeedsRoot(v view.View, name string) bool {
-	return view.CheckReadableOn(v, name, view.LayoutOn(v, name).Conf) != nil
+	return view.CheckReadableOn(v, name, v.LayoutOn(name).Conf) != nil
 }
 
 // initialClusterClaims is empty for a member that has joined, because etcd then ignores the setting.

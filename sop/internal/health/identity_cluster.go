@@ -14,7 +14,7 @@ func InventoryURLMismatch(v view.View) (example string) {
 	if host, _ := guard.OnlyOnLocalhost(v); host != "" && !v.Exists() {
 		return "client URL of " + host + ": its etcd listens only on localhost"
 	}
-	running := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "active" || s.Alive })
+	running := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Unit.Active == "active" || s.Alive })
 	for _, s := range running {
 		if v.Exists() {
 			example = mismatchInMemberList(v, s, len(running))
@@ -31,7 +31,7 @@ func InventoryURLMismatch(v view.View) (example string) {
 // mismatchInMemberList describes the peer URL of a member that works with another one than the inventory has.
 func mismatchInMemberList(v view.View, s view.MemberState, running int) string {
 	// Without its configuration, only peers that agree on a leader show that the listed URL works.
-	servesWithPeers := running > 1 && view.AllMembersServe(v)
+	servesWithPeers := running > 1 && v.AllMembersServe()
 	seemsToWork := configNeedsRoot(v, s.Host) && servesWithPeers
 	works := s.WorksAsListed(v) || seemsToWork
 	if peer := Compare(v, s, PeerURL); works && peer.IsWrongIn(InMemberList) {
@@ -42,7 +42,7 @@ func mismatchInMemberList(v view.View, s view.MemberState, running int) string {
 
 // mismatchOnHost describes a URL that keeps the admin host from a member.
 func mismatchOnHost(v view.View, s view.MemberState) string {
-	if len(view.AddressChangesOn(v, s.Host)) > 0 { // the configuration is outdated, not the inventory
+	if len(v.AddressChangesOn(s.Host)) > 0 { // the configuration is outdated, not the inventory
 		return ""
 	}
 	if peer := Compare(v, s, PeerURL); peer.IsWrongIn(InConfig) {
@@ -57,7 +57,7 @@ func mismatchOnHost(v view.View, s view.MemberState) string {
 // MovedMembers returns the peer URLs of the members whose hosts have new addresses, or whose configuration
 // and inventory agree on a URL that their data does not have.
 func MovedMembers(v view.View) (moved []Comparison) {
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.HasLostData() }) {
+	for _, s := range v.MemberStatesWhere(func(s view.MemberState) bool { return !s.HasLostData() }) {
 		c := Compare(v, s, PeerURL)
 		isReconfigured := c.IsWrongIn(InData) && c.ValueIn(InConfig) == c.ValueIn(inInventory)
 		hasLeftURL := isReconfigured && !listensDuringRollout(v, s.Host, c.ValueIn(InData))
@@ -69,7 +69,7 @@ func MovedMembers(v view.View) (moved []Comparison) {
 }
 
 func hasNewAddress(v view.View, s view.MemberState) bool {
-	return view.HasLeftPeerAddress(v, s.Host) || view.SeemsRenumbered(v, s)
+	return v.HasLeftPeerAddress(s.Host) || view.SeemsRenumbered(v, s)
 }
 
 // listensDuringRollout reports whether a member whose peer port changes still has a former peer URL.
@@ -85,19 +85,19 @@ func TooManyMoved(v view.View) bool {
 	if _, mayRun := RunningHiddenPeers(v); v.Linear || mayRun > 0 {
 		return false
 	}
-	moved, size := len(MovedMembers(v)), view.ClusterSize(v)
+	moved, size := len(MovedMembers(v)), v.ClusterSize()
 	return moved > 0 && size-moved < view.Quorum(size)
 }
 
 // StrayMembers returns the members of a cluster that answers in place of the recorded one, if a
 // quorum of the hosts has the recorded cluster's data and does not run etcd.
 func StrayMembers(v view.View) []view.MemberState {
-	recorded := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	recorded := v.MemberStatesWhere(func(s view.MemberState) bool {
 		hasRecordedData := s.Data == view.DataForeign && s.Owner.Cluster == v.Admin.ClusterID
 		wasStopped := !s.Unit.Runs() && s.Crash.Kind == view.CrashNone
 		return hasRecordedData && wasStopped
 	})
-	strays := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Report.Answers() })
+	strays := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Report.Answers() })
 	allKnown := len(view.MembersWhere(v, v.Alive)) == len(strays)
 	if len(recorded) < view.Quorum(len(v.Wanted.Hosts)) || !allKnown {
 		return nil

@@ -155,8 +155,8 @@ func configCanBeWritten(v view.View, s view.MemberState) bool {
 // IgnoredConfig returns the path at which the other members have their configuration, if a host has its own
 // there too, and its unit names a file that does not exist. The mistake is then in the unit.
 func IgnoredConfig(v view.View, name string) string {
-	files, usual := view.HostOrZero(v, name).Facts.Files, view.LayoutOn(v, view.AnyHost).Conf
-	named, asked := files[view.LayoutOn(v, name).Conf]
+	files, usual := v.HostOrZero(name).Facts.Files, v.LayoutOn(view.AnyHost).Conf
+	named, asked := files[v.LayoutOn(name).Conf]
 	namedIsMissing := asked && !named.Exists
 	if namedIsMissing && bytes.Contains(files[usual].Content, []byte(v.PeerURL(name))) {
 		return usual
@@ -170,7 +170,7 @@ func certificateProblem(v view.View, s view.MemberState, kind error, failures ..
 	switch err := view.CertProblem(v, s.Host); {
 	case errors.Is(err, kind):
 		return err.Error()
-	case err == nil && view.FailedWith(s.Report, failures...):
+	case err == nil && s.Report.FailedWith(failures...):
 		return textfmt.FirstLine(s.Report.Problem)
 	}
 	return ""
@@ -221,7 +221,7 @@ func PeerTrustProblem(v view.View, s view.MemberState) string {
 	if err := view.TrustProblem(v, s.Host); err != nil {
 		return err.Error()
 	}
-	if view.FailedWith(s.Report, view.FailedClientRejected) {
+	if s.Report.FailedWith(view.FailedClientRejected) {
 		return textfmt.FirstLine(s.Report.Problem)
 	}
 	return ""
@@ -266,10 +266,10 @@ func StallsAlone(v view.View, s view.MemberState) bool {
 }
 
 func answersOnlyLocally(v view.View, s view.MemberState) bool {
-	reply := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)]
+	reply := v.HostOrZero(s.Host).Facts.HTTP[VersionURL(v, s.Host)]
 	// A member that demands a client certificate answers with a TLS alert.
 	answered := reply.Status != 0 || view.HostFailedWith(reply.Problem, view.FailedTLSAlert)
-	return !s.Alive && answered && !view.FailedWith(s.Report, view.FailedLoginTimeout)
+	return !s.Alive && answered && !s.Report.FailedWith(view.FailedLoginTimeout)
 }
 
 func isUnresponsive(v view.View, s view.MemberState) bool {
@@ -318,14 +318,14 @@ func isGoneWithHost(v view.View, s view.MemberState) bool {
 // some of them are up. A connection that is refused shows only that etcd is stopped.
 func IsDisconnected(v view.View, name string) (seen bool) {
 	for _, h := range v.Wanted.Hosts {
-		problem, asked := view.HostOrZero(v, name).Facts.Dials[view.WithoutScheme(v.PeerURL(h.Name))]
+		problem, asked := v.HostOrZero(name).Facts.Dials[view.WithoutScheme(v.PeerURL(h.Name))]
 		if !asked || h.Name == name {
 			continue
 		}
 		if !view.HostFailedWith(problem, view.FailedNoAnswer) {
 			return false
 		}
-		if view.HostOrZero(v, h.Name).Reachable() {
+		if v.HostOrZero(h.Name).Reachable() {
 			seen = true
 		}
 	}
@@ -340,7 +340,7 @@ func DataNeedsRoot(v view.View, name string) bool {
 // CAExpired reports whether the cluster uses TLS, and the CA in files/pki had expired when the view
 // was taken.
 func CAExpired(v view.View) bool {
-	return view.LayoutOn(v, view.AnyHost).TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer))
+	return v.LayoutOn(view.AnyHost).TLS && len(v.Admin.Signer) > 0 && !v.Taken.Before(pki.NotAfter(v.Admin.Signer))
 }
 
 // VersionURL is a URL that a member answers without a quorum and without a user.

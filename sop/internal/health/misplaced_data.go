@@ -18,7 +18,7 @@ import (
 // MisplacedData describes a directory that has a member's data, and that the member does not use.
 // Nothing shows whether that is its latest data or an older copy.
 func MisplacedData(v view.View, s view.MemberState) string {
-	dirs := view.HostOrZero(v, s.Host).Facts.Dirs
+	dirs := v.HostOrZero(s.Host).Facts.Dirs
 	unused := UnusedDataDirs(v, s, dirs)
 	if len(unused) == 0 {
 		return ""
@@ -46,7 +46,7 @@ func mayBeItsData(v view.View, s view.MemberState, dir host.Dir) bool {
 	if err != nil {
 		return false
 	}
-	cluster := cmp.Or(v.Admin.ClusterID, view.OwnClusterID(v))
+	cluster := cmp.Or(v.Admin.ClusterID, v.OwnClusterID())
 	if cluster != 0 && who.Cluster != cluster {
 		return false
 	}
@@ -56,9 +56,9 @@ func mayBeItsData(v view.View, s view.MemberState, dir host.Dir) bool {
 
 // isInUse reports whether a member has its WAL in a directory, possibly behind a symbolic link.
 func isInUse(v view.View, name, dir string) bool {
-	facts, used := view.HostOrZero(v, name).Facts, guard.WALParentDir(v.Spec(name))
+	facts, used := v.HostOrZero(name).Facts, guard.WALParentDir(v.Spec(name))
 	isAlias := facts.Dirs[used].WAL && facts.Dirs[used].Changed.Equal(facts.Dirs[dir].Changed)
-	leadsThere := view.IsWithin(cmp.Or(facts.Dirs[dir].WALLink, view.RealPath(v, name, dir)), used)
+	leadsThere := view.IsWithin(cmp.Or(facts.Dirs[dir].WALLink, v.RealPath(name, dir)), used)
 	isNamed := dir == used || dir == path.Join(used, "member", "wal")
 	if isNamed || isAlias || leadsThere {
 		return true
@@ -81,7 +81,7 @@ func DataMayBeElsewhere(v view.View, s view.MemberState) bool {
 // dataDirWasEmptied reports whether there is evidence that the directory without data is the member's own,
 // and not the mount point of a missing disk.
 func dataDirWasEmptied(v view.View, s view.MemberState) bool {
-	in, facts := view.InstallationOn(v, s.Host), view.HostOrZero(v, s.Host).Facts
+	in, facts := view.InstallationOn(v, s.Host), v.HostOrZero(s.Host).Facts
 	dir := facts.Dirs[in.DataDir]
 	wasRead := dir.Exists && dir.Problem == ""
 	hasOtherPlace := in.Next.Values["wal-dir"] != "" || len(member.RenamedData(dir)) > 0
@@ -103,7 +103,7 @@ func dataDirWasEmptied(v view.View, s view.MemberState) bool {
 // disk that this host lacks.
 func dataDirDiffersFromOthers(v view.View, name string) bool {
 	dir := view.InstallationOn(v, name).DataDir
-	isMounted := func(on string) bool { return view.HostOrZero(v, on).Facts.Dirs[dir].Mount }
+	isMounted := func(on string) bool { return v.HostOrZero(on).Facts.Dirs[dir].Mount }
 	return slices.ContainsFunc(guard.ReachableHostNames(v), func(other string) bool {
 		lacksDisk := isMounted(other) && !isMounted(name)
 		return view.InstallationOn(v, other).DataDir != dir || lacksDisk

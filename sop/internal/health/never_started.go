@@ -28,7 +28,7 @@ func NoMemberHasStarted(v view.View) bool {
 	}
 	mayHaveStarted := func(s view.MemberState) bool { return !neverStarted(v, s) }
 	hasServed := func(m view.Member) bool { return len(m.ClientURLs) > 0 }
-	return !slices.ContainsFunc(view.MemberStates(v), mayHaveStarted) && !slices.ContainsFunc(v.Members, hasServed)
+	return !slices.ContainsFunc(v.MemberStates(), mayHaveStarted) && !slices.ContainsFunc(v.Members, hasServed)
 }
 
 // hasRecordOfCluster reports whether an earlier run has left a cluster ID, a snapshot or data that it set aside.
@@ -39,14 +39,14 @@ func hasRecordOfCluster(v view.View) bool {
 
 // neverStarted is census.NeverStarted, unless the host has data in a directory that is not in use.
 func neverStarted(v view.View, s view.MemberState) bool {
-	dir := view.HostOrZero(v, s.Host).Facts.Dirs[v.Spec(s.Host).DataDir]
+	dir := v.HostOrZero(s.Host).Facts.Dirs[v.Spec(s.Host).DataDir]
 	hasRenamedData := len(member.RenamedData(dir)) > 0
 	return census.NeverStarted(v, s) && !hasRenamedData && MisplacedData(v, s) == ""
 }
 
 // firstStartFails reports whether members were started, and cannot found a cluster as they are.
 func (o Outage) firstStartFails(v view.View) bool {
-	wasTried := slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool {
+	wasTried := slices.ContainsFunc(v.MemberStates(), func(s view.MemberState) bool {
 		return s.Crash.Line+s.FormerCrash.Line != "" || s.Data != view.DataMissing
 	})
 	if !wasTried || len(o.Unlocated) > 0 {

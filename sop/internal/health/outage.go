@@ -125,7 +125,7 @@ func ClassifyOutage(v view.View) Outage {
 		o.Cause = OutageVotersDown
 	case o.unseenMembersMatter(v):
 		o.Cause = OutageMembersRunUnseen
-	case len(view.RefusingHosts(v)) > 0:
+	case len(v.RefusingHosts()) > 0:
 		o.Cause = OutageHostsNotRead
 	case len(o.Unlocated) > 0:
 		o.Cause = OutageDataDirUnknown
@@ -145,13 +145,13 @@ func HasMoved(v view.View) bool {
 
 // countVotersDown returns an outage without its cause.
 func countVotersDown(v view.View) Outage {
-	down := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Alive && shouldVote(v, s) })
+	down := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Alive && shouldVote(v, s) })
 	count := func(is func(view.MemberState) bool) int {
 		return len(slices.DeleteFunc(slices.Clone(down), func(s view.MemberState) bool { return !is(s) }))
 	}
 	return Outage{
 		Down:      down,
-		Unlocated: view.MemberStatesWhere(v, func(s view.MemberState) bool { return dataUnlocated(v, s) }),
+		Unlocated: v.MemberStatesWhere(func(s view.MemberState) bool { return dataUnlocated(v, s) }),
 		away:      count(func(s view.MemberState) bool { return !s.Reachable }),
 		silent:    count(mayServeUnseen),
 		intact:    count(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }),
@@ -212,7 +212,7 @@ func StoppedDataHidden(v view.View) bool {
 
 // noSignOfCluster reports whether nothing suggests that the hosts should have a cluster.
 func (o Outage) noSignOfCluster(v view.View) bool {
-	enabled := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })
+	enabled := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })
 	wiped := v.Admin.Snapshot != nil && len(enabled) > 0
 	return NeverCreated(v) && len(o.Unlocated) == 0 && !wiped
 }
@@ -223,8 +223,8 @@ func (o Outage) isPlanned(v view.View) bool {
 	if !stopIsRecorded(v) || TooManyMoved(v) {
 		return false
 	}
-	quorum := view.Quorum(view.ClusterSize(v))
-	running := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	quorum := view.Quorum(v.ClusterSize())
+	running := v.MemberStatesWhere(func(s view.MemberState) bool {
 		// systemd ends a member that has waited too long for the other hosts, and starts it again later.
 		return s.Unit.Runs() && s.Unit.Sub != "auto-restart"
 	})
@@ -242,8 +242,8 @@ func (o Outage) isPlanned(v view.View) bool {
 // during startCluster still has it, and says nothing about a later outage.
 func stopIsRecorded(v view.View) bool {
 	recorded := view.HostsWithStopRecord(v)
-	away := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable })
-	return len(recorded) > 0 && len(recorded)+len(away) >= view.Quorum(view.ClusterSize(v))
+	away := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Reachable })
+	return len(recorded) > 0 && len(recorded)+len(away) >= view.Quorum(v.ClusterSize())
 }
 
 // onlyAdminHostCutOff reports whether the network alone explains that no member answers.
@@ -258,7 +258,7 @@ func (o Outage) onlyAdminHostCutOff(v view.View) bool {
 // mayBeOutOfReach reports whether no host answers, or a member runs that may have a quorum with those that do not.
 func (o Outage) mayBeOutOfReach(v view.View) bool {
 	allAway := o.away == len(o.Down)
-	quorumMayRun := o.silent > 0 && o.silent+o.away >= view.Quorum(view.ClusterSize(v))
+	quorumMayRun := o.silent > 0 && o.silent+o.away >= view.Quorum(v.ClusterSize())
 	return allAway || quorumMayRun
 }
 
@@ -268,7 +268,7 @@ func (o Outage) QuorumMayServe(v view.View) bool {
 	running := slices.DeleteFunc(slices.Clone(o.Down), func(s view.MemberState) bool {
 		return !mayServeUnseen(s) || MemberService(v, s).IsSuspended()
 	})
-	return !v.Exists() && len(running) >= view.Quorum(view.ClusterSize(v))
+	return !v.Exists() && len(running) >= view.Quorum(v.ClusterSize())
 }
 
 // votersAreOnlySilent reports whether the quorum may serve, and no host is known to have a fault that
@@ -293,13 +293,13 @@ func (o Outage) onlyNonVotersLeft(v view.View) bool {
 func (o Outage) quorumCanStart(v view.View) bool {
 	_, mayRun := RunningHiddenPeers(v)
 	straysMayRun := mayRun > 0 && len(StrayHosts(v)) > 0
-	return len(v.LivingVoters())+o.intact >= view.Quorum(view.ClusterSize(v)) && !straysMayRun
+	return len(v.LivingVoters())+o.intact >= view.Quorum(v.ClusterSize()) && !straysMayRun
 }
 
 // unseenMembersMatter reports whether members that the admin host cannot reach may be part of a quorum.
 func (o Outage) unseenMembersMatter(v view.View) bool {
 	_, mayRun := RunningHiddenPeers(v)
-	completeQuorum := len(v.LivingVoters())+o.intact+mayRun >= view.Quorum(view.ClusterSize(v))
+	completeQuorum := len(v.LivingVoters())+o.intact+mayRun >= view.Quorum(v.ClusterSize())
 	hostsUnknown := o.away > 0 || len(StrayHosts(v)) > 0
 	mayMatter := completeQuorum || hostsUnknown
 	return mayRun > 0 && mayMatter
@@ -331,18 +331,18 @@ func dataUnlocated(v view.View, s view.MemberState) bool {
 
 // hasLostConfig reports whether a host's unit names a file that is gone, and nothing else describes its member.
 func hasLostConfig(v view.View, name string) bool {
-	found := view.DiscoveryOn(v, name)
+	found := v.DiscoveryOn(name)
 	if found == nil || found.Own() {
 		return false
 	}
-	return found.Conf != "" && !view.HostOrZero(v, name).Facts.Files[found.Conf].Exists
+	return found.Conf != "" && !v.HostOrZero(name).Facts.Files[found.Conf].Exists
 }
 
 // dataDirIsGuessed reports whether the data directory is only a default that does not exist.
 func dataDirIsGuessed(v view.View, name string) bool {
 	spec := v.Spec(name)
 	isInInventory := spec.IsSet(varname.Data) || spec.IsSet(varname.Seq)
-	return !isInInventory && !view.HostOrZero(v, name).Facts.Dirs[spec.DataDir].Exists
+	return !isInInventory && !v.HostOrZero(name).Facts.Dirs[spec.DataDir].Exists
 }
 
 // NeverCreated reports whether there is no cluster, and none is missing.
@@ -352,11 +352,11 @@ func NeverCreated(v view.View) bool {
 
 // quorumIfSlowKeptUp reports whether there would be a quorum if the slow members kept up.
 func quorumIfSlowKeptUp(v view.View) bool {
-	up := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	up := v.MemberStatesWhere(func(s view.MemberState) bool {
 		runs := s.Alive || isSlow(v, s)
 		return runs && !s.Member.Learner
 	})
-	return len(v.SlowHosts) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
+	return len(v.SlowHosts) > 0 && len(up) >= view.Quorum(v.ClusterSize())
 }
 
 // HasSplitBrain reports whether the cluster that answers is not the recorded one, while a host
@@ -370,7 +370,7 @@ func HasSplitBrain(v view.View) bool {
 // ServesOtherHistory reports whether the cluster that answers may not be the one that the user wants
 // to keep: another copy is its rival, or it lacks writes that it once had.
 func ServesOtherHistory(v view.View) bool {
-	return HasSplitBrain(v) || view.LostHistoryEvidence(v) != ""
+	return HasSplitBrain(v) || v.LostHistoryEvidence() != ""
 }
 
 // RunningHiddenPeers describes the hidden peers that are running. If there is one, mayRun counts those
@@ -416,10 +416,10 @@ func VotersAnswering(v view.View) string {
 	if !v.Exists() && answering == 0 {
 		return "no member answers"
 	}
-	return fmt.Sprintf("%d of %d voters answer", answering, view.ClusterSize(v))
+	return fmt.Sprintf("%d of %d voters answer", answering, v.ClusterSize())
 }
 
 // CountAnsweringVoters includes the voters that cannot complete a login without a quorum.
 func CountAnsweringVoters(v view.View) int {
-	return len(v.LivingVoters()) + len(view.MemberStatesWhere(v, view.MemberState.ReportsOnlyNoLeader))
+	return len(v.LivingVoters()) + len(v.MemberStatesWhere(view.MemberState.ReportsOnlyNoLeader))
 }

@@ -206,8 +206,8 @@ func TestWhetherTheAddressesHaveChanged(t *testing.T) {
 	row("two members have moved", moved(A, B), OutageAddressesChanged)
 	recordStop := func(v *view.View) {
 		for _, h := range []string{A, B, C} {
-			record := viewtest.TextFile(string(view.StopRecord(view.StoredClusterID(*v))))
-			viewtest.FileOn(h, view.StopRecordPath(*v, h), record)(v)
+			record := viewtest.TextFile(string(view.StopRecord(v.StoredClusterID())))
+			viewtest.FileOn(h, v.StopRecordPath(h), record)(v)
 		}
 	}
 	row("they were stopped for a move", stopped().Edit(recordStop), OutageStopped)

@@ -56,7 +56,7 @@ func (s *addressSearch) add(name, file, setting string) {
 }
 
 func (s *addressSearch) checkOwnAddresses(h view.HostView) {
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		for _, key := range clients.OwnAddressKeys {
 			for _, address := range i.AddressesIn(h.Facts, key) {
 				if s.hasLeft(h, address) {
@@ -75,12 +75,12 @@ func (s *addressSearch) hasLeft(h view.HostView, address string) bool {
 		return false
 	}
 	isOnRecord := slices.ContainsFunc(s.changes, func(c view.AddressChange) bool { return c.Old == address })
-	return isOnRecord || len(view.AddressChanges(s.v)) > 0
+	return isOnRecord || len(s.v.AddressChanges()) > 0
 }
 
 func (s *addressSearch) checkHBA(h view.HostView) {
 	files := cmp.Or(s.v.Survey, &view.CopySurvey{}).HBAFiles[h.Name]
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		rules, place := i.HBARules(h.Facts, files[i.HBAFile()].Content)
 		for _, rule := range rules {
 			isLockedOut := func(c view.AddressChange) bool { return s.locksOut(h, rule, rules, c) }
@@ -96,8 +96,8 @@ func (s *addressSearch) locksOut(on view.HostView, rule clients.HBARule, all []c
 	if !containsAny(rule.Network, c.Old) {
 		return false
 	}
-	from := view.HostOrZero(s.v, c.Host)
-	if !view.HasPostgres(from) { // it shows only that a whole network has changed
+	from := s.v.HostOrZero(c.Host)
+	if !from.HasPostgres() { // it shows only that a whole network has changed
 		if rule.Network.IsSingleIP() || containsAny(rule.Network, c.New) {
 			return false
 		}

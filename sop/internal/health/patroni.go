@@ -45,8 +45,8 @@ func PostgresState(v view.View, cluster string) PostgresView {
 		if h.Role == "primary" {
 			wanted = append(wanted, h.Host)
 		}
-		p.States[h.Host] = view.PostgresStateOn(v, h.Host)
-		m, err := view.PatroniStatusOn(v, h.Host)
+		p.States[h.Host] = v.PostgresStateOn(h.Host)
+		m, err := v.PatroniStatusOn(h.Host)
 		if err != nil {
 			p.Unresponsive[h.Host] = err
 			continue
@@ -108,8 +108,8 @@ func (p PostgresView) mayStream(name string) bool {
 // silentKeyHolder returns the host that the leader key names, if its Patroni runs and its REST API cannot be used.
 func silentKeyHolder(v view.View, p PostgresView) string {
 	for name := range p.Unresponsive {
-		h := view.HostOrZero(v, name)
-		if s := view.InstanceSources(v, h, view.ManagedPatroni(h)); s.PatroniRuns && s.HoldsLeaderKey {
+		h := v.HostOrZero(name)
+		if s := view.InstanceSources(v, h, h.ManagedPatroni()); s.PatroniRuns && s.HoldsLeaderKey {
 			return name
 		}
 	}
@@ -141,7 +141,7 @@ func listedLeader(v view.View, p PostgresView) string {
 				return other
 			}
 		}
-		if !view.IsPigstyPostgres(v, h) {
+		if !v.IsPigstyPostgres(h) {
 			return leader.Host // the inventory need not list every database host
 		}
 	}
@@ -150,11 +150,11 @@ func listedLeader(v view.View, p PostgresView) string {
 
 // leaderListedOn returns the leader on the page /cluster of a host's Patroni, if this observation has read it.
 func leaderListedOn(v view.View, name string) (dcs.Listed, bool) {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	if h.PatroniClusterReadAt.Before(h.Taken) {
 		return dcs.Listed{}, false
 	}
-	c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // a bad page lists nobody
+	c, _ := dcs.ParseCluster(h.Facts.HTTP[v.PatroniRESTURL(h, "cluster")].Body) // a bad page lists nobody
 	for _, l := range c.Members {
 		if l.Name == c.Leader {
 			return l, true
@@ -166,7 +166,7 @@ func leaderListedOn(v view.View, name string) (dcs.Listed, bool) {
 // ReloadApplied reports whether Patroni's main loop, which applies a reload, has contacted etcd
 // since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
 func ReloadApplied(v view.View, h view.HostView, m dcs.Report, reloaded time.Time) bool {
-	loopWait := LoopWaitOf(v, h, view.ManagedPatroni(h))
+	loopWait := LoopWaitOf(v, h, h.ManagedPatroni())
 	hasLooped := ReportedAfter(h, h.PatroniLastLoop, reloaded)
 	return hasLooped || ReportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
 }
@@ -188,10 +188,10 @@ func LoopWaitOf(v view.View, h view.HostView, i clients.PatroniInstance) time.Du
 // PatroniStartOn returns what is known about the start of the Patroni on a host. Its
 // endpoints are unknown if somebody else has changed their source since.
 func PatroniStartOn(v view.View, name string) view.PatroniStart {
-	facts, c := view.HostOrZero(v, name).Facts, view.PatroniClient(view.HostOrZero(v, name))
+	facts, c := v.HostOrZero(name).Facts, v.HostOrZero(name).PatroniClient()
 	u, f := facts.Units[c.Unit], facts.Files[c.Path]
 	start := view.PatroniStart{BootID: facts.BootID, PID: u.PID, UseProxies: c.Patroni(facts).Etcd.UseProxies}
-	if o, found := plan.FindOverride(view.HostOrZero(v, name), c.Path); found {
+	if o, found := plan.FindOverride(v.HostOrZero(name), c.Path); found {
 		if !o.ChangedAt.After(u.Since) {
 			start.Endpoints = o.Endpoints
 		}

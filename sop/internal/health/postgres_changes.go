@@ -23,7 +23,7 @@ type InstanceState struct {
 // InstanceStateOn reads the state of one instance from the facts of its host.
 func InstanceStateOn(v view.View, h view.HostView, i clients.PatroniInstance) InstanceState {
 	report, _ := view.InstanceStatus(v, h, i) // it is zero then
-	return InstanceState{Host: h.Name, Config: i, State: view.InstanceState(v, h, i), Report: report, Unit: h.Facts.Units[i.Unit]}
+	return InstanceState{Host: h.Name, Config: i, State: v.InstanceState(h, i), Report: report, Unit: h.Facts.Units[i.Unit]}
 }
 
 // IsPrimary reports whether the instance runs as the leader of its cluster.

@@ -22,7 +22,7 @@ func StrayProcess(v view.View, s view.MemberState) int {
 		return 0
 	}
 	var found []int
-	for _, p := range view.HostOrZero(v, s.Host).Facts.Processes[member.Program] {
+	for _, p := range v.HostOrZero(s.Host).Facts.Processes[member.Program] {
 		wasStartedByHand := p.Unit == "" && p.PID != s.Unit.PID
 		if wasStartedByHand && isKnownServer(p) && takesPlaceOf(v, s, p) {
 			found = append(found, p.PID)
@@ -48,7 +48,7 @@ func takesPlaceOf(v view.View, s view.MemberState, p host.Process) bool {
 	given := settings.FromVariables(p.Env)
 	maps.Copy(given, settings.Flags(p.Args[1:]))
 	if file := given["config-file"]; file != "" { // etcd then ignores its flags and variables
-		return file == view.LayoutOn(v, s.Host).Conf
+		return file == v.LayoutOn(s.Host).Conf
 	}
 	listens := slices.Concat(
 		settings.Items(cmp.Or(given["listen-client-urls"], "http://127.0.0.1:2379")),

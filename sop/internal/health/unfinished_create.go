@@ -30,7 +30,7 @@ func CreateUnfinished(v view.View) bool {
 }
 
 func hasWAL(v view.View, h inventory.Host) bool {
-	dirs := view.HostOrZero(v, h.Name).Facts.Dirs
+	dirs := v.HostOrZero(h.Name).Facts.Dirs
 	return slices.ContainsFunc(view.DataDirs(h), func(dir string) bool { return dirs[dir].WAL })
 }
 
@@ -42,7 +42,7 @@ func hasOnlyWhatCreateMade(v view.View, h inventory.Host, token string) bool {
 		return false
 	}
 	hasOtherContent := func(path string) bool {
-		dir := view.HostOrZero(v, h.Name).Facts.Dirs[path]
+		dir := v.HostOrZero(h.Name).Facts.Dirs[path]
 		if dir.WAL {
 			return ownerOf(dir.WALHead) != founder
 		}
@@ -73,7 +73,7 @@ func ownerOf(walHead []byte) view.Identity {
 // otherwise.
 func CheckConfigsReadable(v view.View) error {
 	for _, h := range v.Wanted.Hosts {
-		if why := view.CheckReadableOn(v, h.Name, append(view.DataDirs(h), view.LayoutOn(v, h.Name).Conf)...); why != nil {
+		if why := view.CheckReadableOn(v, h.Name, append(view.DataDirs(h), v.LayoutOn(h.Name).Conf)...); why != nil {
 			return why
 		}
 	}
@@ -89,7 +89,7 @@ func UnfinishedCreateToken(v view.View) (string, bool) {
 		if err != nil {
 			return "", false
 		}
-		if !facts.Files[view.LayoutOn(v, h.Name).Conf].Exists {
+		if !facts.Files[v.LayoutOn(h.Name).Conf].Exists {
 			continue
 		}
 		c, _ := view.InstallationOn(v, h.Name).Configured() // one that cannot be read has no token

@@ -44,7 +44,7 @@ func lostDataAfterServing(r view.Restoring, v view.View) bool {
 
 // hasFormerData reports whether a host has the WAL of a cluster that a restore replaces.
 func hasFormerData(r view.Restoring, v view.View, h inventory.Host) bool {
-	return slices.Contains(r.Former, ownerOf(view.WALHead(view.HostOrZero(v, h.Name).Facts, h)).Cluster)
+	return slices.Contains(r.Former, ownerOf(view.WALHead(v.HostOrZero(h.Name).Facts, h)).Cluster)
 }
 
 // MayHaveStarted reports whether a member of the cluster that this restore creates may have run.
@@ -116,13 +116,13 @@ func RestoreIsUnderWay(r view.Restoring, v view.View) bool {
 func hasSetQuorumAside(r view.Restoring, v view.View) bool {
 	mayHaveOldData := 0
 	for _, h := range v.Wanted.Hosts {
-		if !view.HostOrZero(v, h.Name).Reachable() || hasFormerData(r, v, h) {
+		if !v.HostOrZero(h.Name).Reachable() || hasFormerData(r, v, h) {
 			mayHaveOldData++
 		}
 	}
 	hasSetAside := func(h inventory.Host) bool {
 		isOfThisRestore := func(a host.Aside) bool { return a.Path == host.AsidePath(h.DataDir, r.Stamp) && a.Bytes > 0 }
-		return slices.ContainsFunc(view.HostOrZero(v, h.Name).Facts.Dirs[h.DataDir].Aside, isOfThisRestore)
+		return slices.ContainsFunc(v.HostOrZero(h.Name).Facts.Dirs[h.DataDir].Aside, isOfThisRestore)
 	}
 	return slices.ContainsFunc(v.Wanted.Hosts, hasSetAside) && mayHaveOldData < view.Quorum(len(v.Wanted.Hosts))
 }

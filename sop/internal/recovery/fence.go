@@ -31,7 +31,7 @@ func fenceOf(h view.HostView, config clients.PatroniInstance) view.Fence {
 // FencedInstances returns the instances of the site that have a fence, or were about to get one.
 func FencedInstances(v view.View) (all []Instance) {
 	for _, h := range v.Hosts {
-		for _, config := range view.PatroniInstances(h) {
+		for _, config := range h.PatroniInstances() {
 			if fenceOf(h, config).Exists() {
 				all = append(all, ReadInstance(v, h, config))
 			}
@@ -137,7 +137,7 @@ func (i Instance) CheckTagIsSignaled(v view.View) error {
 
 // willLoadItsFiles reports whether the present process was signaled, or has started after the last edit.
 func (i Instance) willLoadItsFiles(v view.View) bool {
-	facts := view.HostOrZero(v, i.Host).Facts
+	facts := v.HostOrZero(i.Host).Facts
 	unit := facts.Units[i.Config.Unit]
 	if unit.PID == 0 || unit.PID == i.Fence.SignaledPID {
 		return true
@@ -163,7 +163,7 @@ func (i Instance) CheckTagIsGone() error {
 // CheckSurvivesSignal returns an error while a Patroni is so new that SIGHUP would end it.
 func (i Instance) CheckSurvivesSignal(v view.View) error {
 	const timeToLoadPython = 4 * time.Second
-	facts := view.HostOrZero(v, i.Host).Facts
+	facts := v.HostOrZero(i.Host).Facts
 	unit := facts.Units[i.Config.Unit]
 	if !i.Answers() && unit.PID != 0 && facts.Clock.Sub(unit.Since).Abs() < timeToLoadPython {
 		return fmt.Errorf("Patroni of %s has only just started", i)

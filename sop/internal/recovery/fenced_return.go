@@ -21,7 +21,7 @@ import (
 // CrashRecoveryTime is how long a run waits for PostgreSQL to start.
 const CrashRecoveryTime = 10 * time.Minute
 
-// ErrKeysUnread means that an observation lacks view.LiveScopes.
+// ErrKeysUnread means that an observation lacks View.LiveScopes.
 var ErrKeysUnread = errors.New("the keys of Patroni could not be read")
 
 // A PrimaryWatch follows one scope through the observations after a repair.
@@ -32,7 +32,7 @@ type PrimaryWatch struct {
 
 // Check returns an error until an instance with all rows leads. It is a plan.FinalError if that needs a pause.
 func (w *PrimaryWatch) Check(v view.View) error {
-	if !AcceptsWrites(v) || !view.HasReadKeysOf(v, w.Prefix) {
+	if !AcceptsWrites(v) || !v.HasReadKeysOf(w.Prefix) {
 		return ErrKeysUnread
 	}
 	if w.servesSince.IsZero() {
@@ -124,7 +124,7 @@ func CheckIsProtected(v view.View, prefix string) error {
 	if _, isPaused := PausedScope(v, prefix); isPaused {
 		return nil
 	}
-	if !AcceptsWrites(v) || !view.HasReadKeysOf(v, prefix) {
+	if !AcceptsWrites(v) || !v.HasReadKeysOf(prefix) {
 		return ErrKeysUnread
 	}
 	live, hasKeys := LiveScope(v, prefix)

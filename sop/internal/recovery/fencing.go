@@ -90,7 +90,7 @@ func (i Instance) hasLed() bool { return i.wroteItsWAL() || i.wasDemoted() }
 
 // canBeTagged requires a file that can be edited, and a process that can be signaled.
 func (i Instance) canBeTagged(v view.View) bool {
-	facts := view.HostOrZero(v, i.Host).Facts
+	facts := v.HostOrZero(i.Host).Facts
 	if i.Config.Unreadable != nil || plan.HasFailed(v, plan.StepTagPatroni, i.Host, i.Config.Prefix) {
 		return false
 	}

@@ -71,7 +71,7 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	i.Fence = fenceOf(h, config)
 	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot && !i.Fence.Stopped
 	i.killMode = h.Facts.Units[config.Unit].KillMode
-	i.isNotListening = view.IsNotListening(v, h, config)
+	i.isNotListening = v.IsNotListening(h, config)
 
 	problem := config.Unreadable
 	if config.DataDir != "" {
@@ -87,11 +87,11 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	} else if !state.IsConfirmed {
 		i.Unread = problem
 	}
-	tried, wasInspected := view.PostgresInspections(h)[config.DataDir]
+	tried, wasInspected := h.PostgresInspections[config.DataDir]
 	if !wasInspected {
 		tried.Said = "its WAL could not be inspected"
 	}
-	i.checksums = view.PostgresChecksums(h)[config.DataDir]
+	i.checksums = h.PostgresChecksums[config.DataDir]
 	i.readWAL(pgdata.ParseInspection(tried))
 	return i
 }

@@ -19,8 +19,8 @@ import (
 const hostA, hostB, hostC = viewtest.A, viewtest.B, viewtest.C
 
 func instanceOnA(v view.View) Instance {
-	h := view.HostOrZero(v, hostA)
-	return ReadInstance(v, h, view.PatroniInstances(h)[0])
+	h := v.HostOrZero(hostA)
+	return ReadInstance(v, h, h.PatroniInstances()[0])
 }
 
 // pgFile puts a file into the data directory of PostgreSQL.

@@ -20,7 +20,7 @@ type Fate struct {
 
 // FateOf needs the keys of the scope. A loss is reported until the instance with the rows runs again, or is given up.
 func FateOf(v view.View, kept view.KeptKey) Fate {
-	if !view.HasReadKeysOf(v, kept.Prefix) {
+	if !v.HasReadKeysOf(kept.Prefix) {
 		return Fate{IsOpen: true}
 	}
 	live, _ := LiveScope(v, kept.Prefix)

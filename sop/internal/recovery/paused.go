@@ -64,7 +64,7 @@ func Preview(v view.View, snapshot view.Saved, seed *view.Seed) (all []Paused) {
 
 // PausedScopes returns the scopes of the running cluster that wait to be resumed.
 func PausedScopes(v view.View) (all []Paused) {
-	stored, _ := view.PausedScopes(v)
+	stored, _ := v.PausedScopes()
 	for _, p := range stored {
 		if paused, waits := readPaused(v, p); waits {
 			all = append(all, paused)
@@ -73,7 +73,7 @@ func PausedScopes(v view.View) (all []Paused) {
 	return all
 }
 
-// PausedScope returns the scope with this prefix, if it waits to be resumed. See view.HasReadPauseOf.
+// PausedScope returns the scope with this prefix, if it waits to be resumed. See View.HasReadPauseOf.
 func PausedScope(v view.View, prefix string) (Paused, bool) {
 	stored, _ := view.PausedScopeOf(v, prefix)
 	return readPaused(v, stored)
@@ -211,8 +211,8 @@ func (i Instance) hasSteadyPosition(v view.View) bool {
 	if v.Before == nil {
 		return false
 	}
-	before := view.HostOrZero(*v.Before, i.Host)
-	if view.HostOrZero(v, i.Host).Taken.Sub(before.Taken) < steadyTime {
+	before := v.Before.HostOrZero(i.Host)
+	if v.HostOrZero(i.Host).Taken.Sub(before.Taken) < steadyTime {
 		return false
 	}
 	return ReadInstance(v, before, i.Config).WAL.End == i.WAL.End

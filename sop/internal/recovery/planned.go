@@ -23,9 +23,9 @@ type Live struct {
 	ConfigRevision int64
 }
 
-// LiveScopes returns the scopes in view.LiveScopes that Patroni has created.
+// LiveScopes returns the scopes in View.LiveScopes that Patroni has created.
 func LiveScopes(v view.View) (all []Live) {
-	stored, _ := view.LiveScopes(v)
+	stored, _ := v.LiveScopes()
 	for _, keys := range stored {
 		if s, exists := readLive(v, keys); exists {
 			all = append(all, s)
@@ -34,7 +34,7 @@ func LiveScopes(v view.View) (all []Live) {
 	return all
 }
 
-// LiveScope returns the scope with this prefix among LiveScopes. See view.HasReadKeysOf.
+// LiveScope returns the scope with this prefix among LiveScopes. See View.HasReadKeysOf.
 func LiveScope(v view.View, prefix string) (Live, bool) {
 	keys, _ := view.LiveScopeOf(v, prefix)
 	return readLive(v, keys)
@@ -57,7 +57,7 @@ func PresentScope(v view.View, prefix string) Scope {
 
 // ScopesInUse returns the scopes that use the cluster. Without its keys, it goes by the hosts.
 func ScopesInUse(v view.View) (all []Scope) {
-	if _, read := view.LiveScopes(v); !read {
+	if _, read := v.LiveScopes(); !read {
 		return Scopes(v, view.Saved{})
 	}
 	for _, s := range LiveScopes(v) {

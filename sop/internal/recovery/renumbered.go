@@ -10,7 +10,7 @@ import (
 // An instance is known by its name and its system identifier. After the hosts have got new addresses, Patroni's
 // keys and the replicas' primary_conninfo still have the old ones, which then stand for no further instance.
 
-func (s site) isRenumbered() bool { return len(view.AddressChanges(s.view)) > 0 }
+func (s site) isRenumbered() bool { return len(s.view.AddressChanges()) > 0 }
 
 // isOldAddress reports whether an instance that was found in a scope has left an address.
 func (s site) isOldAddress(address string, scope Scope, named map[string]string) bool {

@@ -198,7 +198,7 @@ func (r Repair) lifts(i Instance) bool {
 // HasBegun reports whether a run has left a pause or a fence behind that a target takes up.
 func HasBegun(v view.View, target string) bool {
 	repair := Repair{Target: target}
-	pauses, _ := view.PausedScopes(v)
+	pauses, _ := v.PausedScopes()
 	isItsPause := func(p view.PausedScope) bool { return repair.finishes(p.By) }
 	return slices.ContainsFunc(pauses, isItsPause) || slices.ContainsFunc(FencedInstances(v), repair.lifts)
 }
@@ -290,7 +290,7 @@ func (s Scope) UsesEtcd(v view.View, i Instance) bool {
 }
 
 func (s Scope) hasReadEtcdRecently(v view.View, i Instance) bool {
-	return i.Status.Fresh(view.HostOrZero(v, i.Host).Facts.Clock, leaderTTL(s.config()))
+	return i.Status.Fresh(v.HostOrZero(i.Host).Facts.Clock, leaderTTL(s.config()))
 }
 
 // whyPauseIsUnusable says why etcdrill could not store a pause, or could not end it; or returns "".

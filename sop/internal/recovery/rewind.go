@@ -75,8 +75,8 @@ func primaryBeside(v view.View, i Instance) (primary Instance, found bool) {
 // Siblings returns the other instances whose files name the same keys.
 func Siblings(v view.View, i Instance) (all []Instance) {
 	for _, name := range view.Derive(v, hostsByPrefixIn).hosts[i.Config.Prefix] {
-		h := view.HostOrZero(v, name)
-		for _, config := range view.PatroniInstances(h) {
+		h := v.HostOrZero(name)
+		for _, config := range h.PatroniInstances() {
 			isSameCluster := config.Prefix != "" && config.Prefix == i.Config.Prefix
 			if isSameCluster && h.Reachable() && !i.isAt(h.Name, config.Path) {
 				all = append(all, ReadInstance(v, h, config))
@@ -92,7 +92,7 @@ type hostsByPrefix struct{ hosts map[string][]string }
 func hostsByPrefixIn(v view.View) *hostsByPrefix {
 	hosts := map[string][]string{}
 	for _, h := range v.Hosts {
-		for _, config := range view.PatroniInstances(h) {
+		for _, config := range h.PatroniInstances() {
 			hosts[config.Prefix] = textfmt.AppendNew(hosts[config.Prefix], h.Name)
 		}
 	}

@@ -45,7 +45,7 @@ func (s Scope) Hosts(v view.View) (hosts []string) {
 func (s Scope) Cluster(v view.View) string {
 	for _, i := range s.Instances {
 		pg, listed := v.Wanted.PostgresOn(i.Host)
-		if listed && i.Config.Path == view.PatroniClient(view.HostOrZero(v, i.Host)).Path {
+		if listed && i.Config.Path == v.HostOrZero(i.Host).PatroniClient().Path {
 			return pg.Cluster
 		}
 	}
@@ -169,7 +169,7 @@ func (s site) scope(prefix string, keys dcs.Keys, named map[string]string, remem
 // has placed it in this one. A host can have several instances, and one of them may be out of sight.
 func (s site) rememberedBy(pause view.Pause) []string {
 	return slices.DeleteFunc(slices.Clone(pause.Hosts), func(host string) bool {
-		if view.IsPigstyPostgres(s.view, host) || slices.Contains(slices.Collect(maps.Values(pause.Named)), host) {
+		if s.view.IsPigstyPostgres(host) || slices.Contains(slices.Collect(maps.Values(pause.Named)), host) {
 			return false
 		}
 		return slices.Contains(pause.Missing, host) && slices.ContainsFunc(s.othersOn(host, pause.Prefix), Instance.hasData)
@@ -260,7 +260,7 @@ func (s site) mayBelong(i Instance, scope Scope) bool {
 	if i.Answers() {
 		return i.Status.Scope == name
 	}
-	if !view.IsPigstyPostgres(s.view, i.Host) {
+	if !s.view.IsPigstyPostgres(i.Host) {
 		return true
 	}
 	pg, _ := s.view.Wanted.PostgresOn(i.Host)
@@ -297,7 +297,7 @@ func namedIn(keys dcs.Keys) map[string]string {
 
 // wasNotRead reports whether the observation left out the data directory, as that of status does.
 func (i Instance) wasNotRead(v view.View) bool {
-	_, err := pgdata.Read(view.HostOrZero(v, i.Host).Facts, i.Config.Location())
+	_, err := pgdata.Read(v.HostOrZero(i.Host).Facts, i.Config.Location())
 	return i.Config.DataDir != "" && errors.Is(err, pgdata.ErrNotRead)
 }
 

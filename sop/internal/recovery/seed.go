@@ -229,7 +229,7 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 		return refusals.OrElse(nil)
 	}
 	for _, i := range site.unplaced {
-		hasNoScope := snapshot.SHA256 != "" && !view.IsPigstyPostgres(v, i.Host) // no source names one for it
+		hasNoScope := snapshot.SHA256 != "" && !v.IsPigstyPostgres(i.Host) // no source names one for it
 		if placed[i.Host] || hasNoScope {
 			continue
 		}

@@ -120,7 +120,7 @@ func (x *index) hostWith(aliases []string) (host string, found bool) {
 
 func (s *site) addInstancesOn(h view.HostView) {
 	hasInstance := false
-	for _, config := range view.PatroniInstances(h) {
+	for _, config := range h.PatroniInstances() {
 		if i := ReadInstance(s.view, h, config); !i.isOnlyAFile() {
 			hasInstance = true
 			s.add(i)
@@ -146,7 +146,7 @@ func (s *site) add(i Instance) {
 		s.byPrefix[prefix] = append(s.byPrefix[prefix], i)
 		s.byHost[i.Host] = append(s.byHost[i.Host], i)
 		s.byAddress[i.advertisedHost()] = append(s.byAddress[i.advertisedHost()], i)
-		if pg, _ := s.view.Wanted.PostgresOn(i.Host); view.IsPigstyPostgres(s.view, i.Host) {
+		if pg, _ := s.view.Wanted.PostgresOn(i.Host); s.view.IsPigstyPostgres(i.Host) {
 			s.byCluster[pg.Cluster] = append(s.byCluster[pg.Cluster], i)
 		}
 		return
@@ -168,13 +168,13 @@ func mayHavePatroni(v view.View, name string) bool {
 		return false
 	}
 	_, isMember := v.Wanted.Host(name)
-	isFormerHost := slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
+	isFormerHost := slices.ContainsFunc(v.FormerHosts(), func(c view.ClientHost) bool { return c.Name == name })
 	if !isMember && !isFormerHost {
 		return false
 	}
 	for _, other := range v.Wanted.Hosts {
-		hasPatroni := len(view.PatroniInstances(view.HostOrZero(v, other.Name))) > 0
-		if hasPatroni && !view.IsPigstyPostgres(v, other.Name) {
+		hasPatroni := len(v.HostOrZero(other.Name).PatroniInstances()) > 0
+		if hasPatroni && !v.IsPigstyPostgres(other.Name) {
 			return true
 		}
 	}

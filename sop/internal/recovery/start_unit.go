@@ -30,7 +30,7 @@ func (i Instance) StartBySystemd(v view.View) []host.Act {
 	settings, program := i.Config.Location().SettingsFile(), i.Config.PostgresProgram()
 	text := fmt.Appendf(nil, startUnit, i.Data.Owner, argument(i.Config.DataDir), argument(settings), argument(program))
 
-	ofPatroni := view.HostOrZero(v, i.Host).Facts.Units[i.Config.Unit]
+	ofPatroni := v.HostOrZero(i.Host).Facts.Units[i.Config.Unit]
 	for _, variable := range ofPatroni.Env {
 		text = fmt.Appendf(text, "Environment=%s\n", noSpecifiers(strconv.Quote(variable)))
 	}

@@ -32,8 +32,8 @@ func (t Timing) ReturnTime() time.Duration {
 func ReturnTimeOn(v view.View, hosts ...string) time.Duration {
 	longest := Timing{}.ReturnTime()
 	for _, name := range hosts {
-		h := view.HostOrZero(v, name)
-		for _, i := range view.PatroniInstances(h) {
+		h := v.HostOrZero(name)
+		for _, i := range h.PatroniInstances() {
 			data, _ := pgdata.Read(h.Facts, i.Location()) // only a recovery reads it
 			page := h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body
 			for _, config := range [][]byte{data.Config, page} {

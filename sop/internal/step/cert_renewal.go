@@ -24,7 +24,7 @@ import (
 // steps that write them.
 func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) (issue plan.Step, writes []plan.Step) {
 	var all []plan.Condition
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		write := writeTLSFile(h, view.ServerCert, p.Cert)
 		write.Act = plan.InstallRenewedCert{Install: write.Act.(plan.Install)}
 		write.Until = plan.All(fresh(p), func(v view.View) error { return renewalInstalled(p, v) })
@@ -105,7 +105,7 @@ func certsMatchKeys(name string) plan.Safeguard {
 		Name: safeguard.OwnKey,
 		Show: show.OnHost("openssl x509 -in %s -noout -pubkey; openssl pkey -in %s -pubout", show.Cert(), show.Key()),
 		Holds: guard.OnHost(name, func(v view.View, facts host.Facts) error {
-			for _, p := range view.ManagedPairs(v, name) {
+			for _, p := range v.ManagedPairs(name) {
 				if err := view.CheckReadableIn(name, facts, p.Key, p.Cert); err != nil {
 					return err
 				}

@@ -37,7 +37,7 @@ func NameNewMembersIn(v view.View, h string) []plan.Step {
 		needs = append(needs, CertSafeguards(write.Act, plan.KeepsCerts)...)
 	}
 	refuses := func(s plan.Safeguard) bool { return s.Holds(v) != nil }
-	if slices.ContainsFunc(needs, refuses) || slices.ContainsFunc(view.ManagedPairs(v, h), isSupplied) {
+	if slices.ContainsFunc(needs, refuses) || slices.ContainsFunc(v.ManagedPairs(h), isSupplied) {
 		return nil
 	}
 	return append([]plan.Step{issue}, writes...)
@@ -69,20 +69,20 @@ func namesEveryMember(p view.KeyPair) plan.Condition {
 // UnnamedMembers returns the addresses of some hosts that are missing from the certificate which h keeps, or
 // gets from an external CA. One that etcdrill issues has them all.
 func UnnamedMembers(v view.View, h string, hosts []string) []string {
-	if !view.LayoutOn(v, h).TLS {
+	if !v.LayoutOn(h).TLS {
 		return nil
 	}
 	server := guard.ServerPair(v, h)
 	var cert []byte
 	switch {
-	case view.HasOwnTLSFiles(v, h), guard.PairIsKept(server, v) == nil:
+	case v.HasOwnTLSFiles(h), guard.PairIsKept(server, v) == nil:
 		cert = server.CertOnHost(v)
 	case v.Admin.External:
 		cert = server.StoredCert(v)
 	}
 	var needed []string
 	for _, name := range hosts {
-		needed = append(needed, view.AdvertisedAddresses(v, name)...)
+		needed = append(needed, v.AdvertisedAddresses(name)...)
 	}
 	isLeaving := func(address string) bool { return !slices.Contains(needed, address) }
 	return slices.DeleteFunc(view.MissingSharedNames(server, v, cert), isLeaving)

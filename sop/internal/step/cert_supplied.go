@@ -54,7 +54,7 @@ func isMeantToReplace(p view.KeyPair, v view.View, stored, current *x509.Certifi
 		return true
 	}
 	storedAt, isKnown := v.Admin.IssuedAt[p.FileName(v)]
-	isSuperseded := isKnown && !storedAt.After(view.HostOrZero(v, p.Host).Facts.Files[p.Cert].Changed)
+	isSuperseded := isKnown && !storedAt.After(v.HostOrZero(p.Host).Facts.Files[p.Cert].Changed)
 	mayBeBackdated := v.Admin.External && stored.NotAfter.After(current.NotAfter)
 	return !isSuperseded && (isNewer || mayBeBackdated)
 }
@@ -78,8 +78,8 @@ func checkReplacement(p view.KeyPair, v view.View, cert []byte, current *x509.Ce
 		return err
 	}
 	for _, h := range guard.ReachableHostNames(v) {
-		file := view.LayoutOn(v, h).CA
-		trusted := view.HostOrZero(v, h).Facts.Files[file].Content
+		file := v.LayoutOn(h).CA
+		trusted := v.HostOrZero(h).Facts.Files[file].Content
 		if pki.SignedBy(p.CertOnHost(v), trusted) && !pki.SignedBy(cert, trusted) {
 			return fmt.Errorf("the member on %s would reject it: %s has no CA of its chain", h, file)
 		}
@@ -101,7 +101,7 @@ func missingFrom(have, wanted []string) []string {
 
 // HasSuppliedCerts reports whether files/pki has a certificate to install for each pair of a host.
 func HasSuppliedCerts(v view.View, h string) bool {
-	pairs := view.ManagedPairs(v, h)
+	pairs := v.ManagedPairs(h)
 	return len(pairs) > 0 && !slices.ContainsFunc(pairs, func(p view.KeyPair) bool {
 		cert, unfit := SuppliedCert(p, v)
 		return cert == nil || unfit != nil
@@ -129,7 +129,7 @@ func CanSignUnlessSupplied(hosts ...string) plan.Safeguard {
 // requestRenewals adds to a refusal the requests for the certificates that an external CA has yet to renew.
 func requestRenewals(r *plan.Refusal, v view.View, hosts []string) {
 	for _, h := range hosts {
-		for _, p := range view.ManagedPairs(v, h) {
+		for _, p := range v.ManagedPairs(h) {
 			cert, unfit := SuppliedCert(p, v)
 			isSupplied := cert != nil && unfit == nil
 			if !v.Admin.External || isSupplied || p.CheckFiles(v) != nil {
@@ -170,7 +170,7 @@ func CheckSuppliedCerts(v view.View) error {
 func correctionHint(v view.View, hosts []string) advice.Text {
 	hint := advice.Say("correct the file, or move it away if it is not meant to be installed")
 	for _, h := range hosts {
-		for _, p := range view.ManagedPairs(v, h) {
+		for _, p := range v.ManagedPairs(h) {
 			if _, unfit := SuppliedCert(p, v); errors.Is(unfit, errNotPEM) {
 				file := v.Admin.PKIDir.CertPath(p.FileName(v))
 				return hint.Add(". To print a DER file as PEM: %s, or a PKCS 7 file: %s",
@@ -184,7 +184,7 @@ func correctionHint(v view.View, hosts []string) advice.Text {
 
 func suppliedCertProblems(v view.View, h string) (problems []string) {
 	var given, missing []string
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		switch cert, unfit := SuppliedCert(p, v); {
 		case unfit != nil:
 			problems = append(problems, fmt.Sprintf("%s cannot be installed: %v", suppliedFile(p, v), unfit))
@@ -208,7 +208,7 @@ func suppliedFile(p view.KeyPair, v view.View) string {
 // WarnOfSuppliedCerts says what a renewal does with the certificates in files/pki for a host. The end of
 // the run repeats what may lock a client out.
 func WarnOfSuppliedCerts(pl *plan.Plan, v view.View, h string) {
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		cert, _ := SuppliedCert(p, v) // see CheckSuppliedCerts
 		file := suppliedFile(p, v)
 		if cert == nil && IsOnlyCopy(p, v) {

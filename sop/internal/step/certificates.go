@@ -17,7 +17,7 @@ import (
 func IssueCerts(v view.View, h string) []plan.Step { return issueStep(v, h, guard.SameCA()) }
 
 func issueStep(v view.View, h string, needs ...plan.Safeguard) []plan.Step {
-	if !view.LayoutOn(v, h).TLS || v.Admin.External {
+	if !v.LayoutOn(h).TLS || v.Admin.External {
 		return nil
 	}
 	return []plan.Step{{
@@ -32,11 +32,11 @@ func issueStep(v view.View, h string, needs ...plan.Safeguard) []plan.Step {
 
 // installTLS returns the steps that give a host the CA file and the pairs that it lacks.
 func installTLS(v view.View, h string) []plan.Step {
-	if !view.LayoutOn(v, h).TLS {
+	if !v.LayoutOn(h).TLS {
 		return nil
 	}
-	steps := []plan.Step{writeTLSFile(h, view.CACert, view.LayoutOn(v, h).CA)}
-	for _, p := range view.ManagedPairs(v, h) {
+	steps := []plan.Step{writeTLSFile(h, view.CACert, v.LayoutOn(h).CA)}
+	for _, p := range v.ManagedPairs(h) {
 		steps = append(steps, writePair(p)...)
 	}
 	return steps
@@ -48,11 +48,11 @@ func RepairTLS(v view.View, s view.MemberState) (steps []plan.Step, restart bool
 	h := s.Host
 	var writes []plan.Step
 	if restart = view.TrustProblem(v, h) != nil; restart {
-		writes = append(writes, writeTLSFile(h, view.CACert, view.LayoutOn(v, h).CA))
+		writes = append(writes, writeTLSFile(h, view.CACert, v.LayoutOn(h).CA))
 	}
 	replacesPairs := view.CertProblem(v, h) != nil || s.Crash.Kind == view.CrashKeyMismatch
 	if replacesPairs {
-		for _, p := range view.ManagedPairs(v, h) {
+		for _, p := range v.ManagedPairs(h) {
 			writes = append(writes, writePair(p)...)
 		}
 	}
@@ -64,7 +64,7 @@ func RepairTLS(v view.View, s view.MemberState) (steps []plan.Step, restart bool
 	}
 	oneUse := guard.TLSFilesHaveOneUse(h, files...)
 	// A certificate under the member's name is then its own, even if it is for a former address.
-	ownsName := s.Listed && s.Member.Name == v.MemberName(h) && !view.SharesName(v, s.Member)
+	ownsName := s.Listed && s.Member.Name == v.MemberName(h) && !v.SharesName(s.Member)
 	switch {
 	case replacesPairs && ownsName:
 		steps = issueStep(v, h, oneUse)
@@ -90,7 +90,7 @@ func writePair(p view.KeyPair) []plan.Step {
 // peerCertificate returns the certificate that a new member will present to its peers.
 func peerCertificate(v view.View, h string) *x509.Certificate {
 	p := guard.ServerPair(v, h)
-	for _, o := range view.ManagedPairs(v, h) {
+	for _, o := range v.ManagedPairs(h) {
 		if o.Role == view.PeerRole || o.Role == view.PeerClientRole {
 			p = o
 		}

@@ -37,7 +37,7 @@ func GiveClientsLogins(v view.View) (first, later EndpointUpdate) {
 }
 
 func isAuthOn(v view.View) bool {
-	on, _ := view.AuthEnabled(v)
+	on, _ := v.AuthEnabled()
 	return on
 }
 
@@ -96,35 +96,35 @@ func letPatronisIn(v view.View, p health.PostgresView) (r, wait EndpointUpdate) 
 	if len(reloaded) == 0 {
 		return r, wait
 	}
-	wait.add(view.PatroniConf, reloaded, plan.Reading(plan.Step{
+	wait.add(view.PatroniConf, reloaded, plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "wait until " + p.Name + " has a primary",
 		Host:     reloaded[0],
 		Until:    postgresUsesEtcd(p.Name),
 		Patience: plan.Settling,
 		Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
-	}, fact.OtherHosts(p.Hosts...)))
+	}.Reading(fact.OtherHosts(p.Hosts...)))
 	return r, wait
 }
 
 func waitUntilPatroniIsIn(v view.View, p health.PostgresView, name string) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:    plan.StepCheckPostgres,
 		Title: "wait until Patroni reaches etcd",
 		Host:  name,
 		Until: func(v view.View) error {
-			m, err := view.PatroniStatusOn(v, name)
+			m, err := v.PatroniStatusOn(name)
 			if err != nil {
 				return err
 			}
-			if !health.ReloadApplied(v, view.HostOrZero(v, name), m, v.Admin.Clients.Patroni[name].Told) {
+			if !health.ReloadApplied(v, v.HostOrZero(name), m, v.Admin.Clients.Patroni[name].Told) {
 				return fmt.Errorf("etcd has not been contacted by Patroni on %s since its reload", name)
 			}
 			return nil
 		},
 		Patience: plan.Settling,
 		Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
-	}, fact.OtherHosts(p.Hosts...))
+	}.Reading(fact.OtherHosts(p.Hosts...))
 }
 
 func seesLeaderKey(v view.View, p health.PostgresView, name string) bool {
@@ -132,7 +132,7 @@ func seesLeaderKey(v view.View, p health.PostgresView, name string) bool {
 	if !answers || m.Unlocked || m.Failsafe {
 		return false
 	}
-	return m.Fresh(view.HostOrZero(v, name).Facts.Clock, MaxPatroniSilence)
+	return m.Fresh(v.HostOrZero(name).Facts.Clock, MaxPatroniSilence)
 }
 
 func postgresUsesEtcd(cluster string) plan.Condition {
@@ -146,14 +146,14 @@ func postgresUsesEtcd(cluster string) plan.Condition {
 }
 
 func reloadForLogin(c plan.ClientCredentials, p health.PostgresView, needs ...plan.Safeguard) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:    plan.StepReloadPatroni,
 		Title: "reload Patroni",
 		Host:  c.Host,
 		Act:   plan.ReloadForLogin{TellPatroni: plan.TellPatroni{Host: c.Host}},
 		Until: plan.All(hasLogin(c), loginIsLoaded(c)),
 		Needs: needs,
-	}, fact.OtherHosts(p.Hosts...))
+	}.Reading(fact.OtherHosts(p.Hosts...))
 }
 
 // vipManagerLogins restarts the vip-manager that holds the VIP last.
@@ -172,7 +172,7 @@ func vipManagerLogins(v view.View, p health.PostgresView) (r EndpointUpdate) {
 		}
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), VIPConfigValid(h))
 		r.add(view.VIPConf, []string{h}, restartForLogin(v, c, p)...)
-		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
+		if ip, _ := vipConfig(v, h); v.HasAddress(h, ip) {
 			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
 	}
@@ -183,29 +183,29 @@ func restartForLogin(v view.View, c plan.ClientCredentials, p health.PostgresVie
 	h, loaded := c.Host, plan.All(hasLogin(c), loginIsLoaded(c))
 	file := plan.EndpointChange{}.RefreshFor(h, c.Client)
 	return []plan.Step{
-		plan.Reading(plan.Step{
+		plan.Step{
 			ID:    plan.StepRestartVIPManager,
 			Title: "restart vip-manager",
 			Host:  h,
 			Act:   RestartVIPManager(v, h),
 			Until: loaded,
 			Needs: []plan.Safeguard{VIPConfigValid(h), ClientCanConnect(file, true), vipManagerAccepted(h), PostgresHealthy(p)},
-		}, fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes),
-		plan.Reading(plan.Step{
+		}.Reading(fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes),
+		plan.Step{
 			ID:       plan.StepWaitVIP,
 			Title:    "wait for the VIP",
 			Host:     h,
 			Until:    plan.All(loaded, VIPHealthy(h, p.Name)),
 			Patience: plan.Settling,
 			Longer:   VIPTimeout,
-		}, fact.OtherHosts(p.Hosts...)),
+		}.Reading(fact.OtherHosts(p.Hosts...)),
 	}
 }
 
 // writeLogins adds the steps that write the missing logins of one kind of client on a host. It returns the
 // client that then has to load its login, if there is one.
 func (r *EndpointUpdate) writeLogins(v view.View, name string, kind clients.Kind) (toLoad plan.ClientCredentials, found bool) {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, c := range plan.ClientLoginsOn(v, h) {
 		if c.Client.Kind != kind {
 			continue
@@ -227,7 +227,7 @@ func (r *EndpointUpdate) writeLogins(v view.View, name string, kind clients.Kind
 			})
 		}
 		isUnloaded := plan.LacksLogin(v, c) || WhyLoginIsNotLoaded(v, c) != ""
-		if isUnloaded && view.RunsClient(h, c.Client) && CanLoadLogin(v, c) {
+		if isUnloaded && h.RunsClient(c.Client) && CanLoadLogin(v, c) {
 			toLoad, found = c, true
 		}
 	}
@@ -236,8 +236,8 @@ func (r *EndpointUpdate) writeLogins(v view.View, name string, kind clients.Kind
 
 // CanLoadLogin reports whether etcdrill can make a running client load the login in its file.
 func CanLoadLogin(v view.View, c plan.ClientCredentials) bool {
-	h := view.HostOrZero(v, c.Host)
-	isManaged := c.Client == view.ManagedClient(h, c.Client.Kind)
+	h := v.HostOrZero(c.Host)
+	isManaged := c.Client == h.ManagedClient(c.Client.Kind)
 	if !isManaged || c.Client.Unit == "" {
 		return false
 	}
@@ -250,11 +250,11 @@ func CanLoadLogin(v view.View, c plan.ClientCredentials) bool {
 // WhyLoginIsNotLoaded says why a running client may use another login than its settings have, or returns "".
 // Of Patroni's reloads, only those by etcdrill can be detected.
 func WhyLoginIsNotLoaded(v view.View, c plan.ClientCredentials) string {
-	h, client := view.HostOrZero(v, c.Host), c.Client
+	h, client := v.HostOrZero(c.Host), c.Client
 	if client.Patroni(h.Facts).HasOldLoginVariables(h.Facts) {
 		return client.Unit + " was started before the login in its variables was changed, and needs a restart"
 	}
-	isReloadable := client == view.PatroniClient(h) && client.MayReload(h.Facts)
+	isReloadable := client == h.PatroniClient() && client.MayReload(h.Facts)
 	reload := v.Admin.Clients.Patroni[c.Host]
 	hasWorked := isReloadable && reload.Sum != ""
 	for _, file := range client.Files(h.Facts) {

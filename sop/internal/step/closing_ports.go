@@ -32,7 +32,7 @@ func clientLists(v view.View) (all []clientList) {
 	for _, h := range v.Hosts {
 		for _, c := range h.FoundClients {
 			all = append(all, clientList{h.Name, c.Path, plan.ClientEndpoints(h, c), "change the port in that list"})
-			if c.Kind == clients.VIPManager && c == plan.VIPManagerClient(h) && view.UnitRuns(v, h.Name, c.Unit) {
+			if c.Kind == clients.VIPManager && c == plan.VIPManagerClient(h) && v.UnitRuns(h.Name, c.Unit) {
 				running := VIPRunningEndpoints(v, h.Name)
 				all = append(all, clientList{h.Name, "the running vip-manager", running, "restart vip-manager with the new port"})
 			}
@@ -115,7 +115,7 @@ func ClientListsKnown() plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range plan.PostgresHosts(v) {
-				if !view.HostOrZero(v, name).Reachable() {
+				if !v.HostOrZero(name).Reachable() {
 					found, remedy := WhyUnreachable(v, name)
 					all = append(all, unknown(name, found, remedy))
 				}
@@ -137,7 +137,7 @@ func ClientListsKnown() plan.Safeguard {
 func oldPortCallers(v view.View, name string) map[string]int {
 	count := map[string]int{}
 	for _, port := range oldClientPorts(v, name) {
-		for _, caller := range view.HostOrZero(v, name).Facts.Callers[port] {
+		for _, caller := range v.HostOrZero(name).Facts.Callers[port] {
 			if !slices.Contains(v.Admin.Connections, caller) {
 				count[view.HostOfURL(caller)]++
 			}
@@ -150,20 +150,20 @@ func oldPortCallers(v view.View, name string) map[string]int {
 func oldClientPorts(v view.View, name string) []int {
 	in := view.InstallationOn(v, name)
 	configured := view.PortsIn(in.Next.Values["listen-client-urls"])
-	return slices.DeleteFunc(slices.Clone(view.RolloutClientPorts(v, name)), func(port int) bool {
+	return slices.DeleteFunc(slices.Clone(v.RolloutClientPorts(name)), func(port int) bool {
 		return port == view.EndpointPort(in.Wanted.ClientURL) || !slices.Contains(configured, port)
 	})
 }
 
 func isAddressOf(v view.View, name, address string) bool {
-	return address == name || view.HasAddress(v, name, address)
+	return address == name || v.HasAddress(name, address)
 }
 
 // hasOnlyManagedClients reports whether an address is that of a host whose clients etcdrill has moved.
 // Patroni and Prometheus keep their old connections for some minutes.
 func hasOnlyManagedClients(v view.View, address string) bool {
 	return slices.ContainsFunc(slices.Concat(PatroniHosts(v), plan.InfraHosts(v)), func(name string) bool {
-		h := view.HostOrZero(v, name)
+		h := v.HostOrZero(name)
 		isUnmanaged := func(c clients.Client) bool {
 			return c.Kind == clients.Other || c.Kind == clients.VIPManager && c != plan.VIPManagerClient(h)
 		}

@@ -20,7 +20,7 @@ func UnlessDone(p plan.Plan, v view.View) plan.Plan {
 				a, saves := s.Act.(plan.SaveSnapshot)
 				return saves && a.To == ""
 			}
-			if slices.ContainsFunc(plan.PendingSteps(p, v), savesToStateDir) {
+			if slices.ContainsFunc(p.PendingSteps(v), savesToStateDir) {
 				p.Needs = append(slices.Clip(p.Needs), snapshotFits())
 			}
 			return p

@@ -49,5 +49,5 @@ func ClientConnections(v view.View, name string) map[string]int {
 // isManagedClient reports whether address belongs to a PostgreSQL host that runs Patroni on this
 // cluster, and whose endpoint lists etcdrill updates.
 func isManagedClient(v view.View, address string) bool {
-	return slices.ContainsFunc(PatroniHosts(v), func(h string) bool { return h == address || view.HasAddress(v, h, address) })
+	return slices.ContainsFunc(PatroniHosts(v), func(h string) bool { return h == address || v.HasAddress(h, address) })
 }

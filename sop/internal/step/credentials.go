@@ -67,7 +67,7 @@ func KeptCredentials(v view.View, h string) (notes []advice.Note) {
 		}
 	}
 	for _, pair := range view.ConfiguredPairs(v, h) {
-		if _, exists := view.HostOrZero(v, h).Facts.Sums[pair.Key]; exists {
+		if _, exists := v.HostOrZero(h).Facts.Sums[pair.Key]; exists {
 			stays(pair.Key, whyKeyStays(v, pair))
 		}
 	}
@@ -79,11 +79,11 @@ func KeptCredentials(v view.View, h string) (notes []advice.Note) {
 
 // filesAboutCredentials are the files that decide which credentials stay.
 func filesAboutCredentials(v view.View, h string) []string {
-	files := []string{view.LayoutOn(v, h).Conf, config.ConfDir}
+	files := []string{v.LayoutOn(h).Conf, config.ConfDir}
 	for _, pair := range view.ConfiguredPairs(v, h) {
 		files = append(files, pair.Cert)
 	}
-	hv := view.HostOrZero(v, h)
+	hv := v.HostOrZero(h)
 	for _, c := range hv.FoundClients {
 		files = append(files, c.Files(hv.Facts)...)
 	}
@@ -120,7 +120,7 @@ func whyStillUsed(v view.View, h, file string) string {
 	switch client := ClientUsing(v, h, file); {
 	case client != "":
 		return client + " uses it"
-	case view.IsUsedByOtherMember(v, h, file):
+	case v.IsUsedByOtherMember(h, file):
 		return "a member of another cluster uses it"
 	case file == v.Admin.Own.Files.Key:
 		return "etcdrill itself connects with a key of that name"
@@ -144,7 +144,7 @@ func hasUnknownClient(v view.View, h string) bool {
 
 // ClientUsing returns a client's configuration on a host that names a path, or "".
 func ClientUsing(v view.View, h, file string) string {
-	hv := view.HostOrZero(v, h)
+	hv := v.HostOrZero(h)
 	for _, c := range hv.FoundClients {
 		namesFile := func(variable string) bool { return strings.Contains(variable, file) }
 		if slices.ContainsFunc(c.Env(hv.Facts), namesFile) {

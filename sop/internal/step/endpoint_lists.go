@@ -111,11 +111,11 @@ func UpdateEndpoints(v view.View, c plan.EndpointChange) EndpointUpdate {
 				Without:  c.Without,
 				With:     c.With,
 				AsWanted: c.AsWanted,
-				At:       view.CustomPath(v, name, f),
+				At:       v.CustomPath(name, f),
 			}
 			title := "update " + string(f)
 			if f == view.Conf {
-				title = "update " + view.ConfName(v, name)
+				title = "update " + v.ConfName(name)
 			}
 			r.add(f, []string{name}, plan.Step{
 				ID:       plan.RefreshStepIDs[f],
@@ -185,7 +185,7 @@ func unfollowedSettings(v view.View, a plan.Refresh) (warnings []advice.Note) {
 	if a.File != view.PatroniConf {
 		return nil
 	}
-	h := view.HostOrZero(v, a.Host)
+	h := v.HostOrZero(a.Host)
 	for _, key := range plan.ClientReading(h, plan.RefreshPath(a)).Patroni(h.Facts).Unfollowed {
 		warnings = append(warnings, advice.NoteOn(a.Host, "Patroni on %s has the setting %s: %s",
 			a.Host, key.Name, key.Consequence))

@@ -82,7 +82,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 				Needed: "a list of endpoints that can be edited in place",
 				Hint:   advice.Say(editByHandHint(v, a)),
 			}
-			if o, found := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); found {
+			if o, found := plan.FindOverride(v.HostOrZero(a.Host), plan.RefreshPath(a)); found {
 				r.Needed = "an endpoint list that still has available voters after the change"
 				r.Hint = advice.Say(overrideHint(o, v, a))
 				r.Show = advice.RunOnHost(a.Host, shell.Join("systemctl", "cat", plan.ClientUnit(v, a)))
@@ -95,7 +95,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 // editByHandHint has the new list, and all files of the same kind on the host that need it.
 func editByHandHint(v view.View, a plan.Refresh) string {
 	files := []string{plan.RefreshPath(a)}
-	h := view.HostOrZero(v, a.Host)
+	h := v.HostOrZero(a.Host)
 	for _, c := range h.FoundClients {
 		other := a
 		other.At = c.Path
@@ -167,12 +167,12 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 		Name: safeguard.ClientReaches,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
-			h, file := view.HostOrZero(v, a.Host), plan.RefreshPath(a)
+			h, file := v.HostOrZero(a.Host), plan.RefreshPath(a)
 			if !h.Facts.Files[file].Exists {
 				return nil
 			}
 			probes, someServe := map[string]view.Connection{}, false
-			for _, c := range view.Connections(h) {
+			for _, c := range h.Connections() {
 				if c.File == file {
 					probes[c.Endpoint], someServe = c, someServe || c.Outcome == probe.Accepted || c.Denied
 				}

@@ -87,7 +87,7 @@ func whenRead(planned recovery.Instance, holds func(recovery.Instance, view.View
 		if _, err := view.HostFacts(v, planned.Host); err != nil {
 			return err
 		}
-		h := view.HostOrZero(v, planned.Host)
+		h := v.HostOrZero(planned.Host)
 		return holds(recovery.ReadInstance(v, h, planned.Config.Client.Patroni(h.Facts)), v)
 	}
 }
@@ -131,7 +131,7 @@ func stopForRepair(v view.View, r recovery.Return, i recovery.Instance, target s
 	for n := range steps { // a full or read-only disk must not keep etcd down
 		steps[n].IfItFails = "a reboot or a playbook can start Patroni of " + i.String() + " during the repair"
 	}
-	stop := plan.Reading(WithSafeguards(stopPatroni(i), noPrimaryServes(r.Prefix)), fact.OtherHosts(r.Hosts(v)...))
+	stop := WithSafeguards(stopPatroni(i), noPrimaryServes(r.Prefix)).Reading(fact.OtherHosts(r.Hosts(v)...))
 	if target != string(advice.TargetPausePatroni) { // all other clusters wait for etcd; see awaitStops
 		stop.Until = plan.AnyOf(patroniShutsDown(i), stop.Until)
 	}
@@ -229,7 +229,7 @@ func patroniShutsDown(i recovery.Instance) plan.Condition {
 }
 
 func unitOfPatroni(v view.View, i recovery.Instance) host.Unit {
-	return view.HostOrZero(v, i.Host).Facts.Units[i.Config.Unit]
+	return v.HostOrZero(i.Host).Facts.Units[i.Config.Unit]
 }
 
 func noPrimaryServes(prefix string) plan.Safeguard {

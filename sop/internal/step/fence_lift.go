@@ -135,7 +135,7 @@ func startAgain(i recovery.Instance, unit string) plan.Step {
 		Host:  i.Host,
 		Act:   clientUnitAction(i.Host, unit, host.Start),
 		Until: func(v view.View) error {
-			if u := view.HostOrZero(v, i.Host).Facts.Units[unit]; !u.Runs() || u.Active == "deactivating" {
+			if u := v.HostOrZero(i.Host).Facts.Units[unit]; !u.Runs() || u.Active == "deactivating" {
 				return fmt.Errorf("%s on %s is stopped; to go on without it, add %s", name, i.Host, waiverOfFence(i))
 			}
 			return nil
@@ -146,7 +146,7 @@ func startAgain(i recovery.Instance, unit string) plan.Step {
 
 func removeRecords(v view.View, i recovery.Instance) (steps []plan.Step) {
 	const title = "remove the record of the fence"
-	if ofStop := view.PatroniStopRecordPath(i.Config.Unit); view.HostOrZero(v, i.Host).Facts.Files[ofStop].Exists {
+	if ofStop := view.PatroniStopRecordPath(i.Config.Unit); v.HostOrZero(i.Host).Facts.Files[ofStop].Exists {
 		steps = append(steps, RemoveFile(plan.StepRecordPatroniStart, i.Host, ofStop, title))
 	}
 	remove := RemoveFile(plan.StepRecordPatroniStart, i.Host, view.FenceRecordPath(i.Config.Unit), title)

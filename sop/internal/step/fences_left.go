@@ -90,7 +90,7 @@ func fenceProblem(v view.View, alike ...recovery.Instance) PostgresProblem {
 func UnseenFences(steps []plan.Step, v view.View) (all []PostgresProblem) {
 	for _, s := range steps {
 		call, _ := plan.SystemctlOf(s.Act)
-		h := view.HostOrZero(v, s.Host)
+		h := v.HostOrZero(s.Host)
 		switch {
 		case s.ID != plan.StepTagPatroni && s.ID != plan.StepStopPatroni:
 		case !h.Reachable():

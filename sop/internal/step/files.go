@@ -24,13 +24,13 @@ func makeDirs(v view.View, h string) []plan.Step {
 	var steps []plan.Step
 	for _, d := range view.InstallationDirs(in) {
 		dir := config.OwnedFile{Path: d, Owner: "root", Group: "root", Mode: 0o755}
-		if like := view.HostOrZero(v, in.Template.From).Facts.Dirs[d]; like.Exists && like.Owner != "" {
+		if like := v.HostOrZero(in.Template.From).Facts.Dirs[d]; like.Exists && like.Owner != "" {
 			dir.Owner, dir.Group, dir.Mode = view.LocalOwner(in, h, like.Owner), view.LocalOwner(in, h, like.Group), like.Mode
 		} else if d == in.OwnDir() {
 			dir = in.Place(config.ConfDirectory())
 		}
 		step := WithSafeguards(MakeDir(h, dir), EtcdUserExists(h))
-		if d != in.OwnDir() || view.IsSharedHost(v, h) { // others may use it too
+		if d != in.OwnDir() || v.IsSharedHost(h) { // others may use it too
 			step.Until = guard.IsDirectory(h, d)
 		} else {
 			step.Until = plan.AnyOf(isSitesConfDir(h, d), step.Until)
@@ -45,7 +45,7 @@ func makeDirs(v view.View, h string) []plan.Step {
 	if d := view.WorkingDir(in); d != "" {
 		step := MakeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
 		step.Until = guard.GlobMatches(h, d, d)
-		step = plan.Reading(step, fact.Only(&view.Glimpse{Globs: []string{d}}))
+		step = step.Reading(fact.Only(&view.Glimpse{Globs: []string{d}}))
 		steps = append(steps, step)
 	}
 	return steps
@@ -58,9 +58,9 @@ var errDirNotInUse = errors.New("the directory is not in use")
 func isSitesConfDir(h, dir string) plan.Condition {
 	return guard.OnHost(h, func(v view.View, facts host.Facts) error {
 		const groupOrOthersEnter = 0o011
-		l, d := view.LayoutOn(v, h), facts.Dirs[dir]
+		l, d := v.LayoutOn(h), facts.Dirs[dir]
 		isInDir := func(file string) bool { return path.Dir(file) == dir && slices.Contains(d.Entries, path.Base(file)) }
-		isInUse := view.HasFormerMember(v, h) || slices.ContainsFunc([]string{l.CA, l.Cert, l.Key}, isInDir)
+		isInUse := v.HasFormerMember(h) || slices.ContainsFunc([]string{l.CA, l.Cert, l.Key}, isInDir)
 		mayEnter := l.User == "root" || d.Owner == l.User || d.Mode&groupOrOthersEnter != 0
 		if !d.Exists || !isInUse || !mayEnter {
 			return errDirNotInUse
@@ -74,7 +74,7 @@ func isFormerDataDir(h, dir string) plan.Condition {
 	return guard.OnHost(h, func(v view.View, facts host.Facts) error {
 		const ownerHasAll = 0o700
 		d := facts.Dirs[dir]
-		if !view.HasFormerMember(v, h) || d.Owner != view.LayoutOn(v, h).User || d.Mode&ownerHasAll != ownerHasAll {
+		if !v.HasFormerMember(h) || d.Owner != v.LayoutOn(h).User || d.Mode&ownerHasAll != ownerHasAll {
 			return errDirNotInUse
 		}
 		return nil
@@ -86,7 +86,7 @@ func isFormerDataDir(h, dir string) plan.Condition {
 func DataDirectory(v view.View, h, dir string) config.OwnedFile {
 	in := view.InstallationOn(v, h)
 	o := in.Place(config.DataDirectory(dir))
-	if d := view.HostOrZero(v, h).Facts.Dirs[in.DataDir]; in.Own() && d.Owner == in.User && d.Group != "" {
+	if d := v.HostOrZero(h).Facts.Dirs[in.DataDir]; in.Own() && d.Owner == in.User && d.Group != "" {
 		o.Group = d.Group
 	}
 	return o
@@ -118,9 +118,9 @@ func UncreatedFileWarnings(v view.View, h string) (warnings []advice.Note) {
 // BackUpUnit keeps a copy of a unit before its file is removed or replaced, unless it is the
 // one that etcdrill writes from the inventory. On a shared host, the copy also shows which unit was this cluster's.
 func BackUpUnit(v view.View, h string, or ...plan.Condition) []plan.Step {
-	file, declared := view.LayoutOn(v, h).UnitPath(), member.Declared(&v.Wanted, v.Spec(h))
-	isDeclared := bytes.Equal(view.HostOrZero(v, h).Facts.Files[file].Content, guard.WantedUnit(&declared))
-	if isDeclared && !view.IsSharedHost(v, h) {
+	file, declared := v.LayoutOn(h).UnitPath(), member.Declared(&v.Wanted, v.Spec(h))
+	isDeclared := bytes.Equal(v.HostOrZero(h).Facts.Files[file].Content, guard.WantedUnit(&declared))
+	if isDeclared && !v.IsSharedHost(h) {
 		return nil
 	}
 	return BackUpFile(plan.StepBackUpUnit, v, h, file, "back up the unit", append(or, guard.UnitFileState(h, "masked"))...)
@@ -128,13 +128,13 @@ func BackUpUnit(v view.View, h string, or ...plan.Condition) []plan.Step {
 
 // BackUpConf keeps a copy of a configuration before it is removed, replaced or edited.
 func BackUpConf(v view.View, h string, or ...plan.Condition) []plan.Step {
-	return BackUpFile(plan.StepBackUpConfig, v, h, view.LayoutOn(v, h).Conf, "back up the configuration", or...)
+	return BackUpFile(plan.StepBackUpConfig, v, h, v.LayoutOn(h).Conf, "back up the configuration", or...)
 }
 
 // BackUpReplacedConf is BackUpConf before an Install. A file that an interrupted run has
 // written, with nothing added to it, needs no copy.
 func BackUpReplacedConf(v view.View, h string, written plan.Condition) []plan.Step {
-	l, hv := view.LayoutOn(v, h), view.HostOrZero(v, h)
+	l, hv := v.LayoutOn(h), v.HostOrZero(h)
 	content := hv.Facts.Files[l.Conf].Content
 	m, err := config.ParseConf(l.Form, content)
 	if err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), content) {
@@ -146,7 +146,7 @@ func BackUpReplacedConf(v view.View, h string, written plan.Condition) []plan.St
 // BackUpFile copies a file beside itself before it is removed or replaced, unless one of some
 // conditions holds. An earlier copy gets a name of its own first.
 func BackUpFile(id plan.StepID, v view.View, h, file, title string, or ...plan.Condition) []plan.Step {
-	files, to := view.HostOrZero(v, h).Facts.Files, config.KeptPath(file)
+	files, to := v.HostOrZero(h).Facts.Files, config.KeptPath(file)
 	f := files[file]
 	if unknown := plan.UnknownWithoutRoot(v, id, title, h, file); unknown != nil {
 		unknown[0].Until = plan.AnyOf(append(or, unknown[0].Until)...)

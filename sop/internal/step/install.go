@@ -25,7 +25,7 @@ import (
 func InstallEtcd(v view.View, h string) []plan.Step {
 	ran := func(v view.View) error { return guard.MemberStarted(h)(v) }
 	source, _ := installAction(v, h) // installable reports the error
-	home := cmp.Or(view.HomeForUser(v, h), config.HomeDir)
+	home := cmp.Or(v.HomeForUser(h), config.HomeDir)
 	return append([]plan.Step{
 		{
 			ID:    plan.StepInstallEtcd,
@@ -35,8 +35,8 @@ func InstallEtcd(v view.View, h string) []plan.Step {
 			Until: plan.AnyOf(ran, HasEtcdVersion(h)),
 			Needs: []plan.Safeguard{EtcdInstallable(h)},
 		},
-		OnHost(plan.StepAddSystemUser, "add the user "+view.LayoutOn(v, h).User, h,
-			host.AddUser{Name: view.LayoutOn(v, h).User, Home: home}, plan.AnyOf(ran, hasUser(h))),
+		OnHost(plan.StepAddSystemUser, "add the user "+v.LayoutOn(h).User, h,
+			host.AddUser{Name: v.LayoutOn(h).User, Home: home}, plan.AnyOf(ran, hasUser(h))),
 	}, installTools(v, h, ran)...)
 }
 
@@ -59,17 +59,17 @@ func installAction(v view.View, h string) (plan.Act, error) {
 	if pkg.Version == "" && version != "" {
 		pkg.Version = version + "*" // matches the package's release suffix
 	}
-	facts, binary := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h).Binary
+	facts, binary := v.HostOrZero(h).Facts, v.LayoutOn(h).Binary
 	packagePath := slices.Contains([]string{config.BinaryPath, "/bin/etcd"}, binary)
 	// An etcd that is already there belongs to the package manager.
 	isPackaged := packagePath && (facts.Etcd.Version != "" || view.IsOffered(version, facts.Offers))
-	if view.HasInstallSource(v) || len(siblings) == 0 || isPackaged {
+	if v.HasInstallSource() || len(siblings) == 0 || isPackaged {
 		return plan.On{Host: h, Act: pkg}, nil
 	}
 	if sources := guard.ProgramSources(v, h); len(sources) > 0 {
 		return plan.CopyProgram{
 			FromHost: sources[0].Name,
-			FromPath: view.LayoutOn(v, sources[0].Name).Binary,
+			FromPath: v.LayoutOn(sources[0].Name).Binary,
 			ToHost:   h,
 			ToPath:   binary,
 		}, nil
@@ -90,7 +90,7 @@ func installAction(v view.View, h string) (plan.Act, error) {
 
 // PutAdminBinary returns the action that installs the binary in etcd_binary_from.
 func PutAdminBinary(v view.View, h string) host.PutProgram {
-	a := host.PutProgram{From: v.Wanted.BinaryFrom, Path: view.LayoutOn(v, h).Binary, SHA256: v.Wanted.BinarySHA256}
+	a := host.PutProgram{From: v.Wanted.BinaryFrom, Path: v.LayoutOn(h).Binary, SHA256: v.Wanted.BinarySHA256}
 	if v.Admin.Binary != nil {
 		a.From = v.Admin.Binary.Path
 	}
@@ -103,7 +103,7 @@ func HasEtcdVersion(name string) plan.Condition {
 		switch b, want := facts.Etcd, v.Wanted.Version; {
 		case b.Version == "":
 			return fmt.Errorf("there is no usable etcd at %s on %s%s",
-				view.LayoutOn(v, name).Binary, name, guard.ColonSuffix(b.Problem))
+				v.LayoutOn(name).Binary, name, guard.ColonSuffix(b.Problem))
 		case want != "" && b.Version != want:
 			return fmt.Errorf("etcd on %s is %s, and etcd_version requires %s", name, b.Version, want)
 		}
@@ -114,7 +114,7 @@ func HasEtcdVersion(name string) plan.Condition {
 // hasUser holds when the user that runs etcd exists on a host.
 func hasUser(name string) plan.Condition {
 	return guard.OnHost(name, func(v view.View, facts host.Facts) error {
-		if user := view.LayoutOn(v, name).User; !facts.Users[user] {
+		if user := v.LayoutOn(name).User; !facts.Users[user] {
 			return fmt.Errorf("there is no user %s on %s", user, name)
 		}
 		return nil
@@ -204,16 +204,16 @@ func EtcdUserExists(name string) plan.Safeguard {
 		return plan.RefusalSpec{
 			Host:   name,
 			Needed: "the user that runs etcd",
-			Hint:   advice.Say("install the etcd package, or: useradd --system " + view.LayoutOn(v, name).User),
+			Hint:   advice.Say("install the etcd package, or: useradd --system " + v.LayoutOn(name).User),
 		}.BuildFor(hasUser(name)(v))
 	}))
 }
 
-// HasTool holds when a tool exists at its view.ToolPath on a host.
+// HasTool holds when a tool exists at its View.ToolPath on a host.
 func HasTool(h, tool string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, h)
-		if at := view.ToolPath(v, h, tool); err == nil && !slices.Contains(facts.Globs[view.ToolsGlob(v, h)], at) {
+		if at := v.ToolPath(h, tool); err == nil && !slices.Contains(facts.Globs[v.ToolsGlob(h)], at) {
 			err = fmt.Errorf("%s does not exist on %s", at, h)
 		}
 		return err
@@ -223,7 +223,7 @@ func HasTool(h, tool string) plan.Condition {
 // installTools returns the steps that copy the tools that a host lacks and a sibling has.
 // They are skipped if a package has brought the tools by then, or if skip holds.
 func installTools(v view.View, h string, skip plan.Condition) []plan.Step {
-	if dir := view.HostOrZero(v, h).Facts.Dirs[v.Spec(h).DataDir]; len(guard.DirEntries(dir)) > 0 {
+	if dir := v.HostOrZero(h).Facts.Dirs[v.Spec(h).DataDir]; len(guard.DirEntries(dir)) > 0 {
 		return nil // an existing member keeps the tools that it has
 	}
 	var steps []plan.Step
@@ -236,9 +236,9 @@ func installTools(v view.View, h string, skip plan.Condition) []plan.Step {
 		if has := HasTool(h, tool.name); i >= 0 && has(v) != nil {
 			a := plan.CopyProgram{
 				FromHost: sources[i].Name,
-				FromPath: view.ToolPath(v, sources[i].Name, tool.name),
+				FromPath: v.ToolPath(sources[i].Name, tool.name),
 				ToHost:   h,
-				ToPath:   view.ToolPath(v, h, tool.name),
+				ToPath:   v.ToolPath(h, tool.name),
 			}
 			steps = append(steps, plan.Step{
 				ID:    tool.step,

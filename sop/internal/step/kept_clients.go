@@ -127,7 +127,7 @@ func affectedClients(v view.View, stopped []string) (all []affectedClient) {
 // the list that it was started with.
 func listedVoters(v view.View, h view.HostView, c clients.Client) (hosts []string) {
 	endpoints := plan.ClientEndpoints(h, c)
-	if c == view.PatroniClient(h) && view.RunsClient(h, c) {
+	if c == h.PatroniClient() && h.RunsClient(c) {
 		if start := health.PatroniStartOn(v, h.Name); start.UseProxies && len(start.Endpoints) > 0 {
 			endpoints = start.Endpoints
 		}
@@ -144,7 +144,7 @@ func effectOfLosingEndpoints(h view.HostView, c clients.Client, hasQuorum bool) 
 	switch {
 	case c.Kind == clients.Other: // whether it runs is not known
 		return "its program loses etcd", true
-	case !view.RunsClient(h, c):
+	case !h.RunsClient(c):
 		return c.Kind.Title() + " does not run, and cannot start until that member is back", false
 	case c.Kind == clients.VIPManager:
 		return "vip-manager loses etcd, and may remove the VIP", true

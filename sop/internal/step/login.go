@@ -28,7 +28,7 @@ func SetUpLogin(v view.View, h string, between ...plan.Step) []plan.Step {
 		return between
 	}
 	var steps []plan.Step
-	if !view.HostOrZero(v, h).Facts.Dirs[config.ConfDir].Exists {
+	if !v.HostOrZero(h).Facts.Dirs[config.ConfDir].Exists {
 		steps = append(steps, plan.Step{
 			ID:    plan.StepMakeDir,
 			Title: "create " + config.ConfDir,
@@ -57,7 +57,7 @@ func SetUpLogin(v view.View, h string, between ...plan.Step) []plan.Step {
 // SetUpLoginIfEnabled is SetUpLogin for a cluster that has authentication enabled, and only
 // the steps in between for any other.
 func SetUpLoginIfEnabled(v view.View, h string, between ...plan.Step) []plan.Step {
-	if on, _ := view.AuthEnabled(v); !on || view.RootPassword(v) == "" {
+	if on, _ := v.AuthEnabled(); !on || v.RootPassword() == "" {
 		return between
 	}
 	return SetUpLogin(v, h, between...)
@@ -82,8 +82,8 @@ func keepsPassword(v view.View, name string) bool {
 	if plan.LeavesLoginFiles(v, name) {
 		return false
 	}
-	facts := view.HostOrZero(v, name).Facts
-	if facts.Sums[config.PassPath] != "" && view.RootPassword(v) != "" {
+	facts := v.HostOrZero(name).Facts
+	if facts.Sums[config.PassPath] != "" && v.RootPassword() != "" {
 		return hasPassword(name)(v) == nil
 	}
 	if facts.Sums[config.PassPath] != "" || guard.PasswordPath(v, name) != "" {
@@ -105,7 +105,7 @@ func NewMemberLoginWarnings(v view.View) []advice.Note {
 
 // LoginWarnings says why SetUpLoginIfEnabled plans nothing although authentication is enabled.
 func LoginWarnings(v view.View) []advice.Note {
-	if on, _ := view.AuthEnabled(v); !on || view.RootPassword(v) != "" {
+	if on, _ := v.AuthEnabled(); !on || v.RootPassword() != "" {
 		return nil
 	}
 	unwritten := advice.Notef("authentication is enabled and root's password is not known, so %s is not written",
@@ -126,7 +126,7 @@ func hasPassword(name string) plan.Condition {
 			return err
 		}
 		if !slices.ContainsFunc([]string{"", "\n"}, func(end string) bool {
-			sum := sha256.Sum256([]byte(view.RootPassword(v) + end))
+			sum := sha256.Sum256([]byte(v.RootPassword() + end))
 			return facts.Sums[config.PassPath] == hex.EncodeToString(sum[:])
 		}) {
 			return fmt.Errorf("%s on %s does not have root's password", config.PassPath, name)
@@ -159,7 +159,7 @@ func envSetsUser(name string) plan.Condition {
 // hosts no password, so they get it only from clientEnv -install.
 func LoginHosts(v view.View) []string {
 	return slices.DeleteFunc(plan.ClientEnvHosts(v), func(name string) bool {
-		content := view.HostOrZero(v, name).Facts.Files[config.EnvPath].Content
+		content := v.HostOrZero(name).Facts.Files[config.EnvPath].Content
 		env, err := config.ParseClientEnv(content)
 		isForThisCluster := err == nil && plan.ListsThisCluster(v, name, view.EnvFile, content)
 		own := isForThisCluster && (env.UserFile == config.PassPath || bytes.Equal(env.Render(), content))
@@ -170,9 +170,9 @@ func LoginHosts(v view.View) []string {
 // HostsWithOtherPassword returns those of some hosts whose etcd.pass is known to differ from root's password.
 func HostsWithOtherPassword(v view.View, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		h := view.HostOrZero(v, name)
+		h := v.HostOrZero(name)
 		hasOwnFile := h.Reachable() && h.Facts.Sums[config.PassPath] != "" && !plan.LeavesLoginFiles(v, name)
-		return view.RootPassword(v) == "" || !hasOwnFile || hasPassword(name)(v) == nil
+		return v.RootPassword() == "" || !hasOwnFile || hasPassword(name)(v) == nil
 	})
 }
 
@@ -193,7 +193,7 @@ func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range plan.ClientEnvHosts(v) {
-				f := view.HostOrZero(v, name).Facts.Files[config.EnvPath]
+				f := v.HostOrZero(name).Facts.Files[config.EnvPath]
 				env, err := config.ParseClientEnv(f.Content)
 				isForOtherCluster := err == nil && !plan.ListsThisCluster(v, name, view.EnvFile, f.Content)
 				hasOwnPasswordFile := env.UserFile != "" && env.UserFile != config.PassPath

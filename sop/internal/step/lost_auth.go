@@ -17,7 +17,7 @@ import (
 // AuthToBeLost returns the authentication that is lost with the cluster that is there, or
 // nil if it has none.
 func AuthToBeLost(v view.View) *view.LostAuth {
-	on, known := view.AuthEnabled(v)
+	on, known := v.AuthEnabled()
 	if !known {
 		on = showsSignsOfAuth(v)
 	}
@@ -94,7 +94,7 @@ func WhyAuthIsExpected(v view.View, lost *view.LostAuth) string {
 // is empty for any other.
 func AuthOffNotice(v view.View) string {
 	why := WhyAuthIsExpected(v, v.Admin.RecordedLostAuth)
-	if on, known := view.AuthEnabled(v); on || !known || why == "" {
+	if on, known := v.AuthEnabled(); on || !known || why == "" {
 		return ""
 	}
 	return "authentication is off, although " + why

@@ -78,7 +78,7 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 
 // unknownTargetUpdates returns placeholders for a change of targets that only root can read.
 func unknownTargetUpdates(v view.View, on, dir string) []plan.Step {
-	files := append([]string{dir}, view.HostOrZero(v, on).Facts.Globs[view.TargetGlob(dir)]...)
+	files := append([]string{dir}, v.HostOrZero(on).Facts.Globs[view.TargetGlob(dir)]...)
 	return slices.Concat(
 		plan.UnknownWithoutRoot(v, plan.StepWriteTarget, "write missing monitoring targets in "+dir, on, files...),
 		plan.UnknownWithoutRoot(v, plan.StepRemoveTarget, "remove old monitoring targets in "+dir, on, files...),
@@ -90,16 +90,16 @@ func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
 	in := view.InstallationOn(v, h)
 	wanted := config.Scraped{Name: in.Wanted.Name, Host: h}
 	to := plan.TargetPath(v, dir, wanted)
-	for _, name := range slices.Concat([]string{in.Name}, view.RolloutOn(v, h).Names) {
+	for _, name := range slices.Concat([]string{in.Name}, v.RolloutOn(h).Names) {
 		old := config.Scraped{Name: name, Host: h}
 		from := plan.TargetPath(v, dir, old)
-		f := view.HostOrZero(v, on).Facts.Files[from]
+		f := v.HostOrZero(on).Facts.Files[from]
 		content, err := config.TargetLike(f.Content, old, wanted)
 		if err != nil { // there is no such target
 			continue
 		}
 		text, address := string(content), view.WithoutScheme(in.Wanted.ClientURL)
-		for _, port := range view.RolloutClientPorts(v, h) {
+		for _, port := range v.RolloutClientPorts(h) {
 			text = member.ReplaceWord(text, view.AtPort(address, port), address)
 		}
 		write := WriteLike(f, to, []byte(text))
@@ -117,8 +117,8 @@ func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
 func renumberTarget(v view.View, on, dir, h string) []plan.Step {
 	name := v.MemberName(h)
 	file := plan.TargetPath(v, dir, config.Scraped{Name: name})
-	f := view.HostOrZero(v, on).Facts.Files[file]
-	for _, c := range view.AddressChangesOn(v, h) {
+	f := v.HostOrZero(on).Facts.Files[file]
+	for _, c := range v.AddressChangesOn(h) {
 		old := config.Scraped{Name: name, Host: c.Old}
 		if content, err := config.TargetLike(f.Content, old, config.Scraped{Name: name, Host: c.New}); err == nil {
 			return []plan.Step{OnHost(plan.StepWriteTarget, "write the monitoring target of "+name, on,

@@ -18,7 +18,7 @@ import (
 
 // WriteRecord returns the step that gives a host a record of a rollout, or removes an empty one.
 func WriteRecord(v view.View, h string, id plan.StepID, title string, r member.Rollout) plan.Step {
-	write := r.Write(view.LayoutOn(v, h))
+	write := r.Write(v.LayoutOn(h))
 	if !r.HasChanges() && len(r.OldCopies) == 0 {
 		return RemoveFile(id, h, write.Path, "remove "+write.Path)
 	}
@@ -33,8 +33,8 @@ func EndRecord(v view.View, h string, r member.Rollout) plan.Step {
 // OldCopiesAfter returns the old copies that a host has once some directories are set aside. It forgets
 // those that are known to be gone.
 func OldCopiesAfter(v view.View, h, stamp string, dirs ...string) []string {
-	facts := view.HostOrZero(v, h).Facts
-	all := slices.DeleteFunc(slices.Clone(view.RolloutOn(v, h).OldCopies), func(p string) bool {
+	facts := v.HostOrZero(h).Facts
+	all := slices.DeleteFunc(slices.Clone(v.RolloutOn(h).OldCopies), func(p string) bool {
 		d, isInspected := facts.Dirs[p]
 		return isInspected && d.Problem == "" && len(d.Entries)+len(d.Aside) == 0
 	})
@@ -48,11 +48,11 @@ func OldCopiesAfter(v view.View, h, stamp string, dirs ...string) []string {
 // OtherEnds returns the directories of an unfinished move that have files, and that the member does not
 // use. own has those that are proven to hold the member's data and nothing else.
 func OtherEnds(v view.View, h string) (own, unknown []string) {
-	in, dirs := view.InstallationOn(v, h), view.HostOrZero(v, h).Facts.Dirs
+	in, dirs := view.InstallationOn(v, h), v.HostOrZero(h).Facts.Dirs
 	overlapsData := func(dir string) bool {
-		real := view.RealPath(v, h, dir)
+		real := v.RealPath(h, dir)
 		return slices.ContainsFunc(in.DataDirs(), func(used string) bool {
-			used = view.RealPath(v, h, used)
+			used = v.RealPath(h, used)
 			return view.IsWithin(real, used) || view.IsWithin(used, real)
 		})
 	}
@@ -60,7 +60,7 @@ func OtherEnds(v view.View, h string) (own, unknown []string) {
 		switch d := dirs[p.Dir]; {
 		case p.HasDatabase() && len(dirs[p.Path].Entries) == 0 && isBare(d) && !overlapsData(p.Dir):
 			own = append(own, p.Dir)
-		case len(dirs[p.Path].Entries) == 0 || view.WALLinkAt(v, h, p.Path) != "" || overlapsData(p.Dir):
+		case len(dirs[p.Path].Entries) == 0 || v.WALLinkAt(h, p.Path) != "" || overlapsData(p.Dir):
 		case hasRecordedData(in.Rollout, dirs[p.Dir], dirs[p.Path]):
 			own = append(own, p.Dir)
 		default:
@@ -107,7 +107,7 @@ func UnknownEndWarnings(v view.View, h string) (all []advice.Note) {
 // that the host has afterwards. They come before those for the member's own directories, which a link at
 // another end may lead to.
 func SetOtherEndsAside(v view.View, h, stamp string, needs ...plan.Safeguard) ([]plan.Step, member.Rollout) {
-	record := view.RolloutOn(v, h)
+	record := v.RolloutOn(h)
 	ends, _ := OtherEnds(v, h)
 	var asides []string // they may have the newest data of a member that is given up
 	for _, dir := range ends {
@@ -128,7 +128,7 @@ func SetOtherEndsAside(v view.View, h, stamp string, needs ...plan.Safeguard) ([
 
 // AbandonRollout returns the steps that end an unfinished rollout on a host whose member is given up.
 func AbandonRollout(v view.View, h, stamp string, needs ...plan.Safeguard) []plan.Step {
-	if view.RolloutOn(v, h).Member == 0 {
+	if v.RolloutOn(h).Member == 0 {
 		return nil
 	}
 	steps, record := SetOtherEndsAside(v, h, stamp, needs...)
@@ -146,7 +146,7 @@ func LinkWAL(h, dataDir, wal, stamp string, needs ...plan.Safeguard) plan.Step {
 		Needs: needs,
 		Act:   plan.On{Host: h, Act: host.LinkDir{Path: link, Target: wal, Aside: host.AsidePath(dataDir, stamp)}},
 		Until: func(v view.View) error {
-			if view.RealPath(v, h, link) != view.RealPath(v, h, path.Clean(wal)) {
+			if v.RealPath(h, link) != v.RealPath(h, path.Clean(wal)) {
 				return fmt.Errorf("%s on %s does not lead to %s", link, h, wal)
 			}
 			return nil
@@ -157,7 +157,7 @@ func LinkWAL(h, dataDir, wal, stamp string, needs ...plan.Safeguard) plan.Step {
 // RollOutSettings advises to give the members the inventory's settings. It leaves out a change of ports,
 // directories or names that nobody has begun.
 func RollOutSettings(v view.View) advice.Command {
-	if len(view.PendingChanges(v)) > 0 && !view.RolloutHasBegun(v) {
+	if len(view.PendingChanges(v)) > 0 && !v.RolloutHasBegun() {
 		return advice.RollOut().WithValue(advice.FlagOnly, string(view.Conf))
 	}
 	return advice.RollOut()

@@ -24,7 +24,7 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 	for _, h := range v.Hosts {
 		for _, client := range h.FoundClients {
 			a := c.RefreshFor(h.Name, client)
-			further := client != view.PatroniClient(h) && client != plan.VIPManagerClient(h)
+			further := client != h.PatroniClient() && client != plan.VIPManagerClient(h)
 			if !further && client.PID == 0 && h.Facts.Files[client.Path].Exists {
 				continue
 			}
@@ -33,7 +33,7 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 				r.add(a.File, []string{h.Name}, refreshStep(a))
 			}
 			switch s, _ := plan.ListStatusOf(v, a); {
-			case s == plan.ListAbsent && view.RunsClient(h, client):
+			case s == plan.ListAbsent && h.RunsClient(client):
 				r.warnf(a, "%s runs on %s, but %s does not exist there; "+
 					"if it uses this cluster, name its file in etcd_client_files",
 					client.Kind, h.Name, client.Path)
@@ -66,7 +66,7 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 		for _, c := range h.FoundClients {
 			endpoints := plan.ClientEndpoints(h, c)
 			isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }
-			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) || view.IsBehindProxy(h, c.Path) {
+			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) || h.IsBehindProxy(c.Path) {
 				continue
 			}
 			if slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
@@ -75,10 +75,10 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s lists no current member", c.Path, h.Name)}
 			f.Client.File = c.Path
 			if c.Kind != clients.Other { // in a file of unknown format, a password can look like an endpoint
-				f.Message += ", only " + strings.Join(endpoints, ", ") + describeRoutes(view.RoutesOf(h, c.Path))
+				f.Message += ", only " + strings.Join(endpoints, ", ") + describeRoutes(h.RoutesOf(c.Path))
 			}
-			isIdle := h.Facts.Units[c.Unit].Enabled == "disabled" && !view.RunsClient(h, c) // it may have a sample file
-			isService := (c.Unit != "" && !isIdle) || c == view.PatroniClient(h)
+			isIdle := h.Facts.Units[c.Unit].Enabled == "disabled" && !h.RunsClient(c) // it may have a sample file
+			isService := (c.Unit != "" && !isIdle) || c == h.PatroniClient()
 			isServiceOnMember := isService && plan.IsMemberHost(v, h.Name)
 			switch s, _ := plan.ListStatusOf(v, plan.EndpointChange{}.RefreshFor(h.Name, c)); {
 			case s == plan.ListEditable:
@@ -143,7 +143,7 @@ func DescribeOverrides(v view.View) (all []advice.Note) {
 	for _, a := range plan.FoundClientFiles(v.Hosts...) {
 		if s, why := plan.ListStatusOf(v, a); s == plan.ListOverridden {
 			text := fmt.Sprintf("endpoint list: %s is not changed: %v", plan.RefreshPath(a), why)
-			if o, _ := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); !config.SameEndpoints(o.Endpoints, plan.WantedEndpoints(a, v)) {
+			if o, _ := plan.FindOverride(v.HostOrZero(a.Host), plan.RefreshPath(a)); !config.SameEndpoints(o.Endpoints, plan.WantedEndpoints(a, v)) {
 				text += "; " + overrideHint(o, v, a)
 			}
 			all = append(all, advice.Note{Host: a.Host, Details: text})

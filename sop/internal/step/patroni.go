@@ -34,11 +34,11 @@ const RecheckWindow = 5 * time.Minute
 // unlistedInstances warns about the instances of a PostgreSQL cluster that Patroni reports on
 // hosts that etcdrill does not know.
 func unlistedInstances(v view.View, p health.PostgresView) (warnings []advice.Note) {
-	h := view.HostOrZero(v, p.Hosts[0])
-	if view.IsPigstyPostgres(v, h.Name) || !plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, view.PatroniClient(h))) {
+	h := v.HostOrZero(p.Hosts[0])
+	if v.IsPigstyPostgres(h.Name) || !plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, h.PatroniClient())) {
 		return nil
 	}
-	c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
+	c, _ := dcs.ParseCluster(h.Facts.HTTP[v.PatroniRESTURL(h, "cluster")].Body) // no answer lists no instance
 	for _, m := range c.Members {
 		if !slices.ContainsFunc(p.Hosts, func(name string) bool { return name == m.Host || PatroniInstanceName(v, name) == m.Name }) {
 			warnings = append(warnings, advice.NoteOn(m.Host, "Patroni of %s also runs on %s, "+
@@ -64,9 +64,9 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 	r.warn(view.PatroniConf, "", unlistedInstances(v, p)...)
 	var reloaded []string
 	checked := 0
-	mayStartPatroni := len(v.Alarms()) > 0 && view.ReadsPostgresData(v) // after the alarm, and before these edits
+	mayStartPatroni := len(v.Alarms()) > 0 && v.ReadsPostgresData // after the alarm, and before these edits
 	for _, h := range p.Hosts {
-		a := c.RefreshFor(h, view.PatroniClient(view.HostOrZero(v, h)))
+		a := c.RefreshFor(h, v.HostOrZero(h).PatroniClient())
 		if !r.include(v, a) {
 			continue
 		}
@@ -77,17 +77,17 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 		r.add(view.PatroniConf, []string{h}, refreshStep(a))
 		was, stale := v.Admin.Clients.Patroni[h], guard.EndpointsCurrent(a)(v) != nil
 		switch {
-		case !view.UnitRuns(v, h, view.PatroniClient(view.HostOrZero(v, h)).Unit) && !mayStartPatroni:
+		case !v.UnitRuns(h, v.HostOrZero(h).PatroniClient().Unit) && !mayStartPatroni:
 			continue // it reads its file when it starts
 		case stale || isReloadPending(v, h):
-			r.add(view.PatroniConf, []string{h}, plan.Reading(plan.Step{
+			r.add(view.PatroniConf, []string{h}, plan.Step{
 				ID:    plan.StepReloadPatroni,
 				Title: "reload Patroni",
 				Host:  h,
 				Act:   plan.TellPatroni{Host: h},
 				Until: wasReloaded(h, a),
 				Needs: []plan.Safeguard{PostgresHealthy(p)},
-			}, fact.OtherHosts(p.Hosts...)))
+			}.Reading(fact.OtherHosts(p.Hosts...)))
 			r.Needs = append(r.Needs, PostgresHealthy(p))
 			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
 		case was.Told.IsZero() || v.Taken.Sub(was.Told) > RecheckWindow:
@@ -110,8 +110,8 @@ func startedSinceChange(h view.HostView, c clients.Client) bool {
 // isReloadPending reports whether etcdrill has edited Patroni's file, and Patroni has neither
 // been reloaded nor started since.
 func isReloadPending(v view.View, name string) bool {
-	h := view.HostOrZero(v, name)
-	return v.Admin.Clients.Patroni[name].Owed && !startedSinceChange(h, view.PatroniClient(h))
+	h := v.HostOrZero(name)
+	return v.Admin.Clients.Patroni[name].Owed && !startedSinceChange(h, h.PatroniClient())
 }
 
 // wasReloaded holds when Patroni's file is up to date, and Patroni has been reloaded since or is
@@ -121,7 +121,7 @@ func wasReloaded(name string, a plan.Refresh) plan.Condition {
 		if err := guard.EndpointsCurrent(a)(v); err != nil {
 			return err
 		}
-		if isReloadPending(v, name) && view.UnitRuns(v, name, view.PatroniClient(view.HostOrZero(v, name)).Unit) {
+		if isReloadPending(v, name) && v.UnitRuns(name, v.HostOrZero(name).PatroniClient().Unit) {
 			return fmt.Errorf("Patroni on %s has not been reloaded yet", name)
 		}
 		return nil
@@ -132,14 +132,14 @@ func wasReloaded(name string, a plan.Refresh) plan.Condition {
 // reads its file at the start of its next loop iteration, up to loop_wait later, and then
 // contacts etcd.
 func waitForPostgres(p health.PostgresView, told []string) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "check that " + p.Name + " keeps running",
 		Host:     told[len(told)-1],
 		Until:    PostgresKeepsRunning(p, slices.Clone(told)),
 		Patience: plan.Settling,
 		Longer:   MaxPatroniSilence / 2,
-	}, fact.OtherHosts(p.Hosts...))
+	}.Reading(fact.OtherHosts(p.Hosts...))
 }
 
 // PostgresKeepsRunning holds when every Patroni that responded before still responds, with the same leader
@@ -165,7 +165,7 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 			if err := is.Unresponsive[h]; err != nil {
 				return err
 			}
-			m, hv := is.Reports[h], view.HostOrZero(v, h)
+			m, hv := is.Reports[h], v.HostOrZero(h)
 			clock := hv.Facts.Clock
 			switch {
 			case !is.States[h].IsConfirmed && was.States[h].IsConfirmed:
@@ -181,7 +181,7 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 				continue
 			}
 			reload := v.Admin.Clients.Patroni[h]
-			if startedSinceChange(hv, view.PatroniClient(hv)) && reload.Owed {
+			if startedSinceChange(hv, hv.PatroniClient()) && reload.Owed {
 				continue // it needed no reload
 			}
 			if reload.Owed || reload.Told.IsZero() {
@@ -222,18 +222,18 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 // as that can be known. It returns nil if no difference is known, if a reload is already pending,
 // or if the file has not changed since etcdrill last reloaded Patroni.
 func ReloadWarnings(v view.View, name string) []advice.Note {
-	h := view.HostOrZero(v, name)
-	content := h.Facts.Files[view.PatroniClient(h).Path].Content
+	h := v.HostOrZero(name)
+	content := h.Facts.Files[h.PatroniClient().Path].Content
 	sum := sha256.Sum256(content)
 	was := v.Admin.Clients.Patroni[name]
 	if was.Owed || was.Sum == hex.EncodeToString(sum[:]) {
 		return nil
 	}
 	var seen []string
-	m, err := view.PatroniStatusOn(v, name)
-	f := view.ManagedPatroni(h)
+	m, err := v.PatroniStatusOn(name)
+	f := h.ManagedPatroni()
 	if err == nil {
-		c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body)
+		c, _ := dcs.ParseCluster(h.Facts.HTTP[v.PatroniRESTURL(h, "cluster")].Body)
 		differs := func(what, file, runs string) {
 			if file != "" && runs != "" && file != runs {
 				seen = append(seen, fmt.Sprintf("%s is %s in the file and %s in the running Patroni", what, file, runs))
@@ -255,11 +255,11 @@ func ReloadWarnings(v view.View, name string) []advice.Note {
 		return nil
 	}
 	return []advice.Note{advice.NoteOn(name, "reloading Patroni on %s also activates the other changes in %s. "+
-		"Known differences: %s", name, view.PatroniClient(h).Path, strings.Join(seen, "; "))}
+		"Known differences: %s", name, h.PatroniClient().Path, strings.Join(seen, "; "))}
 }
 
 // PatroniInstanceName returns the name of the instance on a host, for messages.
 func PatroniInstanceName(v view.View, h string) string {
-	_, name := view.PatroniInstanceOn(v, h)
+	_, name := v.PatroniInstanceOn(h)
 	return cmp.Or(name, h)
 }

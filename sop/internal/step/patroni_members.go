@@ -39,13 +39,13 @@ const PatroniAsks = 10*30*time.Second + 10*time.Second
 // PatroniHosts returns the hosts on which Patroni runs and stores its keys in this cluster.
 func PatroniHosts(v view.View) (names []string) {
 	for _, p := range v.Wanted.Postgres {
-		h := view.HostOrZero(v, p.Host)
+		h := v.HostOrZero(p.Host)
 		if slices.ContainsFunc(h.FoundClients, func(c clients.Client) bool {
-			if c.Kind != clients.Patroni || !view.RunsClient(h, c) {
+			if c.Kind != clients.Patroni || !h.RunsClient(c) {
 				return false
 			}
 			return plan.ListsThisCluster(v, h.Name, view.PatroniConf, h.Facts.Files[c.Path].Content) ||
-				view.IsBehindProxy(h, c.Path) ||
+				h.IsBehindProxy(c.Path) ||
 				config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(v, h.Name))
 		}) {
 			names = append(names, p.Host)
@@ -60,8 +60,8 @@ func PatroniDiscoveryTime(v view.View) time.Duration {
 	longest := time.Duration(0)
 	for _, name := range PatroniHosts(v) {
 		asks := PatroniAsks
-		h := view.HostOrZero(v, name)
-		if d, err := dcs.ParseDynamic(h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")].Body); err == nil {
+		h := v.HostOrZero(name)
+		if d, err := dcs.ParseDynamic(h.Facts.HTTP[v.PatroniRESTURL(h, "config")].Body); err == nil {
 			asks = 10*d.TTL + d.LoopWait
 		}
 		longest = max(longest, asks)
@@ -169,13 +169,13 @@ func ForcePatroniDiscovery(v view.View, h string, going []string) []plan.Step {
 func staticPatroniHosts(v view.View) (names []string) {
 	users := PatroniHosts(v)
 	for _, p := range v.Wanted.Postgres {
-		h := view.HostOrZero(v, p.Host)
-		if !view.UnitRuns(v, p.Host, view.PatroniClient(h).Unit) {
+		h := v.HostOrZero(p.Host)
+		if !v.UnitRuns(p.Host, h.PatroniClient().Unit) {
 			continue
 		}
 		start := health.PatroniStartOn(v, p.Host)
 		isListed := func(m view.Member) bool { return plan.ListsMember(v, start.Endpoints, p.Host, m) }
-		listsMembersNow := slices.Contains(users, p.Host) && !view.IsBehindProxy(h, view.PatroniClient(h).Path)
+		listsMembersNow := slices.Contains(users, p.Host) && !h.IsBehindProxy(h.PatroniClient().Path)
 		ours := listsMembersNow || slices.ContainsFunc(v.Members, isListed)
 		if start.UseProxies && ours {
 			names = append(names, p.Host)
@@ -204,7 +204,7 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 			found += fmt.Sprintf("It was started with %s, and %s is the last running member among them",
 				strings.Join(endpoints, ", "), v.HostOf(leaving))
 		}
-		c := view.PatroniClient(view.HostOrZero(v, name))
+		c := v.HostOrZero(name).PatroniClient()
 		unit := strings.TrimSuffix(c.Unit, ".service")
 		all = append(all, plan.RefusalSpec{
 			Host:   name,

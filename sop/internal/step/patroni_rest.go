@@ -23,7 +23,7 @@ func CanResumePatroni(snapshot view.Saved) plan.Safeguard {
 			var refusals plan.RefusalList
 			for _, s := range recovery.Scopes(v, snapshot) {
 				for _, i := range s.Instances {
-					o, exists := view.RESTObstacleOf(v, view.HostOrZero(v, i.Host), i.Config)
+					o, exists := view.RESTObstacleOf(v, v.HostOrZero(i.Host), i.Config)
 					if !exists || !mayBeChosen(v, s, i) {
 						continue
 					}

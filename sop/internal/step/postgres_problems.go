@@ -123,19 +123,19 @@ func isKeptDownByUser(v view.View, p health.PostgresView) bool {
 
 // staysStopped reports whether the instance on a host is in a scope that was stopped before stopCluster, and still is.
 func staysStopped(v view.View, name string) bool {
-	p, _ := recovery.PausedScope(v, view.ManagedPatroni(view.HostOrZero(v, name)).Prefix)
+	p, _ := recovery.PausedScope(v, v.HostOrZero(name).ManagedPatroni().Prefix)
 	return p.StaysStopped()
 }
 
 // PostgresProblemsOf returns the problems of the clusters that a run acts on. A procedure that brings
 // etcd back, changes its members or updates its clients acts on all of them.
 func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) (all []PostgresProblem) {
-	ignoresPostgres := traits.IgnoresClients && !traits.Recovers && !view.ReadsPostgresData(v)
+	ignoresPostgres := traits.IgnoresClients && !traits.Recovers && !v.ReadsPostgresData
 	if traits.RemovesCluster || traits.StopsCluster || traits.LeavesPatroniPaused || ignoresPostgres {
 		return nil
 	}
 	answersForVIPs := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs
-	actsOnAll := answersForVIPs || view.ReadsPostgresData(v) || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
+	actsOnAll := answersForVIPs || v.ReadsPostgresData || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
 	inPlan := map[string]bool{}
 	for _, s := range pl.Steps() {
 		inPlan[s.PostgresCluster] = true
@@ -157,8 +157,8 @@ func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) 
 // database that a recovery has read. Otherwise a cluster that was stopped on purpose has no problem.
 func hasPatroniOnThisEtcd(v view.View, p health.PostgresView) bool {
 	return slices.ContainsFunc(p.Hosts, func(name string) bool {
-		h := view.HostOrZero(v, name)
-		c := view.PatroniClient(h)
+		h := v.HostOrZero(name)
+		c := h.PatroniClient()
 		_, answers := p.Reports[name]
 		usesCluster := plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c))
 		hasCrashed := h.Facts.Units[c.Unit].Active == "failed"
@@ -168,7 +168,7 @@ func hasPatroniOnThisEtcd(v view.View, p health.PostgresView) bool {
 
 // hasMemberKey shows a Patroni at work even if its REST API cannot be used.
 func hasMemberKey(v view.View, h view.HostView) bool {
-	s := view.InstanceSources(v, h, view.ManagedPatroni(h))
+	s := view.InstanceSources(v, h, h.ManagedPatroni())
 	return s.PatroniRuns && s.Key.State != ""
 }
 
@@ -195,7 +195,7 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 
 // wasRecovered reports whether a recovery has found a database of Patroni on a host, and may start it.
 func wasRecovered(v view.View, name string) bool {
-	if !view.ReadsPostgresData(v) {
+	if !v.ReadsPostgresData {
 		return false
 	}
 	i := instanceOn(v, name)
@@ -204,15 +204,15 @@ func wasRecovered(v view.View, name string) bool {
 }
 
 func instanceOn(v view.View, name string) recovery.Instance {
-	h := view.HostOrZero(v, name)
-	return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+	h := v.HostOrZero(name)
+	return recovery.ReadInstance(v, h, h.ManagedPatroni())
 }
 
 // instanceOfCluster is instanceOn for a host that may have instances of several clusters.
 func instanceOfCluster(v view.View, name, cluster string) recovery.Instance {
-	h := view.HostOrZero(v, name)
-	if view.ManagedPatroni(h).Scope != cluster {
-		for _, config := range view.PatroniInstances(h) {
+	h := v.HostOrZero(name)
+	if h.ManagedPatroni().Scope != cluster {
+		for _, config := range h.PatroniInstances() {
 			if config.Scope == cluster {
 				return recovery.ReadInstance(v, h, config)
 			}
@@ -223,7 +223,7 @@ func instanceOfCluster(v view.View, name, cluster string) recovery.Instance {
 
 func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {
 	for _, name := range p.Hosts {
-		if m, answers := p.Reports[name]; answers && !m.Fresh(view.HostOrZero(v, name).Facts.Clock, MaxPatroniSilence) {
+		if m, answers := p.Reports[name]; answers && !m.Fresh(v.HostOrZero(name).Facts.Clock, MaxPatroniSilence) {
 			return fmt.Errorf("Patroni on %s has not reached etcd for more than %v", name, MaxPatroniSilence)
 		}
 	}
@@ -234,7 +234,7 @@ func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {
 func vipManagerProblem(v view.View, p health.PostgresView) (problem PostgresProblem, found bool) {
 	const consequence = ", so the VIP does not follow a switchover"
 	for _, name := range p.Hosts {
-		h := view.HostOrZero(v, name)
+		h := v.HostOrZero(name)
 		unit := plan.VIPManagerClient(h).Unit
 		if h.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, name) {
 			return PostgresProblem{
@@ -255,7 +255,7 @@ func vipManagerProblem(v view.View, p health.PostgresView) (problem PostgresProb
 		}
 		if err := vipFollowsLeader(v, name, p.Name, foundingTime(v)); err != nil {
 			problem = PostgresProblem{Text: err.Error(), Remedy: restart}
-			h := view.HostOrZero(v, name)
+			h := v.HostOrZero(name)
 			if difference := census.TriggerDifference(v, h, plan.VIPManagerClient(h)); difference != "" {
 				problem.Text += ": " + difference
 				problem.Manual = "correct that"

@@ -41,14 +41,14 @@ func reconnect(v view.View, id uint64, founded time.Time, without []string) (r E
 		}
 		var own EndpointUpdate
 		// A PostgreSQL cluster that stays down does not fail this step. The ending reports it.
-		own.add(view.PatroniConf, p.Hosts, plan.Reading(plan.Step{
+		own.add(view.PatroniConf, p.Hosts, plan.Step{
 			ID:       plan.StepCheckPostgres,
 			Title:    "wait until the primary of " + p.Name + " holds its leader key",
 			Until:    usesNewCluster(p.Name, id),
 			Rest:     recovery.ReturnTimeOn(v, p.Hosts...),
 			Patience: plan.Settling,
 			Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
-		}, fact.OtherHosts(p.Hosts...)))
+		}.Reading(fact.OtherHosts(p.Hosts...)))
 		r.merge(own.forPostgres(p.Name))
 		r.merge(restartVIPManagers(v, p, founded, vipManagerHosts(v, p)).forPostgres(p.Name).skippingUnready(v, id))
 	}
@@ -59,7 +59,7 @@ func reconnect(v view.View, id uint64, founded time.Time, without []string) (r E
 // set if steps that resume Patroni come first.
 func FinishReconnect(v view.View, resumes bool, without ...string) EndpointUpdate {
 	if resumes {
-		return reconnect(v, view.StoredClusterID(v), foundingTime(v), without)
+		return reconnect(v, v.StoredClusterID(), foundingTime(v), without)
 	}
 	return RepairVIPs(v, without...).skippingUnready(v, v.ClusterID())
 }
@@ -71,12 +71,12 @@ func FinishReconnect(v view.View, resumes bool, without ...string) EndpointUpdat
 func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUpdate {
 	for _, part := range r.parts {
 		for i, s := range part.steps {
-			hosts := plan.OtherHostsOf(s)
-			part.steps[i] = plan.Reading(s, fact.VIPManagerProbes)
+			hosts := s.OtherHosts()
+			part.steps[i] = s.Reading(fact.VIPManagerProbes)
 			part.steps[i].Until = func(v view.View) error {
 				isLeaderless := checkLeaderKey(health.PostgresState(v, s.PostgresCluster)) != nil
 				fellSilent := func(h string) bool {
-					return view.HostOrZero(planned, h).Reachable() && !view.HostOrZero(v, h).Reachable()
+					return planned.HostOrZero(h).Reachable() && !v.HostOrZero(h).Reachable()
 				}
 				cannotConnect := vipManagerRejection(v, s.Host) != nil || listsLiveVoter(s.Host).Holds(v) != nil
 				if v.ClusterID() == id && !slices.ContainsFunc(hosts, fellSilent) && (isLeaderless || cannotConnect) {
@@ -91,9 +91,9 @@ func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUp
 
 // vipManagerRejection returns a probe in which a member has rejected the vip-manager on a host, or nil.
 func vipManagerRejection(v view.View, h string) *view.ClientProbe {
-	for _, p := range view.ClientProbes(v) {
+	for _, p := range v.ClientProbes() {
 		isRejection := p.Host == h && p.Kind == clients.VIPManager && p.Outcome == probe.Rejected
-		if isRejection && p.File == plan.VIPManagerClient(view.HostOrZero(v, h)).Path {
+		if isRejection && p.File == plan.VIPManagerClient(v.HostOrZero(h)).Path {
 			return &p
 		}
 	}
@@ -142,8 +142,8 @@ func PatroniClusters(v view.View) (all []health.PostgresView) {
 	for _, cluster := range PostgresClusters(v) {
 		p := health.PostgresState(v, cluster)
 		if slices.ContainsFunc(p.Hosts, func(h string) bool {
-			c := view.PatroniClient(view.HostOrZero(v, h))
-			runs := view.RunsClient(view.HostOrZero(v, h), c) || wasRecovered(v, h)
+			c := v.HostOrZero(h).PatroniClient()
+			runs := v.HostOrZero(h).RunsClient(c) || wasRecovered(v, h)
 			return runs && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c))
 		}) {
 			all = append(all, p)
@@ -160,12 +160,12 @@ func hasOwnVIP(v view.View, h string) bool {
 
 // checkLeaderVIPManager returns an error if the primary lacks the VIP because its vip-manager has failed or was stopped.
 func checkLeaderVIPManager(v view.View, p health.PostgresView) error {
-	hv := view.HostOrZero(v, p.Leader)
+	hv := v.HostOrZero(p.Leader)
 	name := plan.VIPManagerClient(hv).Unit
 	unit := hv.Facts.Units[name]
 	ip, _ := vipConfig(v, p.Leader)
 	switch {
-	case ip == "" || view.IsLoopback(ip) || view.HasAddress(v, p.Leader, ip):
+	case ip == "" || view.IsLoopback(ip) || v.HasAddress(p.Leader, ip):
 	case unit.Active == "failed" || unit.Active == "activating" && unit.PID == 0:
 		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager has failed there; "+
 			"see:%s", ip, p.Leader, p.Name,
@@ -208,9 +208,9 @@ func usesNewCluster(cluster string, id uint64) plan.Condition {
 		}
 		seen := p.Reports[p.Leader].LastSeen
 		for _, h := range v.Wanted.Hosts {
-			member := view.HostOrZero(v, h.Name)
-			started := member.Facts.Units[view.UnitName(v, h.Name)].Since.Add(-member.Skew)
-			if !seen.IsZero() && seen.Add(-view.HostOrZero(v, p.Leader).Skew).Before(started) {
+			member := v.HostOrZero(h.Name)
+			started := member.Facts.Units[v.UnitName(h.Name)].Since.Add(-member.Skew)
+			if !seen.IsZero() && seen.Add(-v.HostOrZero(p.Leader).Skew).Before(started) {
 				return fmt.Errorf("Patroni on %s has not reached the new cluster yet", p.Leader)
 			}
 		}
@@ -226,7 +226,7 @@ func mayTakeVIP(p health.PostgresView, h string) plan.Safeguard {
 		now := health.PostgresState(v, p.Name)
 		ip, _ := vipConfig(v, h)
 		for _, other := range p.Hosts {
-			if h == now.Leader && other != h && !view.IsLoopback(ip) && view.HasAddress(v, other, ip) {
+			if h == now.Leader && other != h && !view.IsLoopback(ip) && v.HasAddress(other, ip) {
 				return plan.RefusalSpec{
 					Host: other,
 					Found: fmt.Sprintf("the VIP %s is still on %s, "+
@@ -260,7 +260,7 @@ func vipManagerHosts(v view.View, p health.PostgresView) []string {
 }
 
 func vipRefresh(v view.View, h string) plan.Refresh {
-	return plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
+	return plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(v.HostOrZero(h)))
 }
 
 // restartVIPManagers returns the steps that restart vip-manager on some hosts, unless it follows the leader by then.
@@ -268,7 +268,7 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 	restart := func(h, title string, until plan.Condition) plan.Step {
 		a := vipRefresh(v, h)
 		status, _ := plan.ListStatusOf(v, a)
-		return plan.Reading(plan.Step{
+		return plan.Step{
 			ID:    plan.StepRestartVIPManager,
 			Title: title,
 			Host:  h,
@@ -282,10 +282,10 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 				vipManagerAccepted(h),
 				mayTakeVIP(p, h),
 			},
-		}, fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes)
+		}.Reading(fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes)
 	}
 	for _, h := range hosts { // first, so that two hosts never have the VIP
-		if ip, _ := vipConfig(v, h); h != p.Leader && view.HasAddress(v, h, ip) {
+		if ip, _ := vipConfig(v, h); h != p.Leader && v.HasAddress(h, ip) {
 			r.add(view.VIPConf, []string{h}, restart(h, "restart vip-manager if a replica has the VIP", vipNotOnReplica(h, p.Name)))
 		}
 	}
@@ -293,20 +293,20 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 		before := vipManagerPID(v, h)
 		r.add(view.VIPConf, []string{h},
 			restart(h, "restart vip-manager", func(v view.View) error {
-				if pid := vipManagerPID(v, h); pid != before && view.HostOrZero(v, h).Reachable() {
+				if pid := vipManagerPID(v, h); pid != before && v.HostOrZero(h).Reachable() {
 					return nil // restarted, or stopped by somebody else
 				}
 				return vipFollowsLeader(v, h, p.Name, founded)
 			}),
-			plan.Reading(plan.Step{
+			plan.Step{
 				ID:       plan.StepWaitVIP,
 				Title:    "wait for the VIP",
 				Host:     h,
 				Until:    VIPHealthy(h, p.Name),
 				Patience: plan.Settling,
 				Longer:   VIPTimeout,
-			}, fact.OtherHosts(p.Hosts...)))
-		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
+			}.Reading(fact.OtherHosts(p.Hosts...)))
+		if ip, _ := vipConfig(v, h); v.HasAddress(h, ip) {
 			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
 	}
@@ -314,7 +314,7 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 }
 
 func vipManagerPID(v view.View, h string) int {
-	hv := view.HostOrZero(v, h)
+	hv := v.HostOrZero(h)
 	return hv.Facts.Units[plan.VIPManagerClient(hv).Unit].PID
 }
 
@@ -324,7 +324,7 @@ func vipNotOnReplica(h, cluster string) plan.Condition {
 		ip, _ := vipConfig(v, h)
 		leader := health.PostgresState(v, cluster).Leader
 		isReplica := leader != "" && leader != h
-		if isReplica && !view.IsLoopback(ip) && view.HasAddress(v, h, ip) {
+		if isReplica && !view.IsLoopback(ip) && v.HasAddress(h, ip) {
 			return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, h, leader, cluster)
 		}
 		return nil
@@ -338,7 +338,7 @@ func vipFollowsLeader(v view.View, h, cluster string, founded time.Time) error {
 	if err != nil {
 		return err
 	}
-	hv := view.HostOrZero(v, h)
+	hv := v.HostOrZero(h)
 	// The time in a token is rounded down to a second. One in the future is from a wrong clock.
 	since := facts.Units[plan.VIPManagerClient(hv).Unit].Since
 	areTimesKnown := !since.IsZero() && !founded.After(v.Taken)
@@ -355,13 +355,13 @@ func vipFollowsLeader(v view.View, h, cluster string, founded time.Time) error {
 func listsLiveVoter(h string) plan.Safeguard {
 	s := enoughLiveEndpoints(plan.Refresh{Host: h})
 	s.Holds = func(v view.View) error {
-		hv := view.HostOrZero(v, h)
+		hv := v.HostOrZero(h)
 		c := plan.VIPManagerClient(hv)
 		if err := view.CheckReadableOn(v, h, c.Path); err != nil {
 			return err
 		}
 		endpoints := plan.ClientEndpoints(hv, c)
-		if hasLiveVoter(v, h, endpoints) || view.IsBehindProxy(hv, c.Path) {
+		if hasLiveVoter(v, h, endpoints) || hv.IsBehindProxy(c.Path) {
 			return nil
 		}
 		return plan.RefusalSpec{

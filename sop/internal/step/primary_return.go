@@ -15,12 +15,12 @@ import (
 
 // PauseScope returns the step that pauses a scope in the running cluster.
 func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Step {
-	step := plan.Reading(plan.Step{
+	step := plan.Step{
 		ID:    plan.StepPausePatroni,
 		Title: "pause Patroni of " + s.Name(),
 		Act:   pause,
 		Until: func(v view.View) error {
-			if !view.HasReadKeysOf(v, s.Prefix) {
+			if !v.HasReadKeysOf(s.Prefix) {
 				return recovery.ErrKeysUnread
 			}
 			if now, exists := recovery.LiveScope(v, s.Prefix); exists && !now.IsPaused() {
@@ -28,7 +28,7 @@ func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Ste
 			}
 			return nil
 		},
-	}, fact.OtherHosts(s.Hosts(v)...))
+	}.Reading(fact.OtherHosts(s.Hosts(v)...))
 	return plan.ForScope(s.Prefix, step)[0]
 }
 
@@ -142,7 +142,7 @@ func startChosen(v view.View, r recovery.Return) plan.Step {
 		},
 	}
 	s.IfItFails = "Patroni of " + i.String() + " has not started"
-	return plan.Reading(s, fact.OtherHosts(r.Hosts(v)...))
+	return s.Reading(fact.OtherHosts(r.Hosts(v)...))
 }
 
 // waitForPrimary waits for the instance that Patroni makes the primary. If there is none, the next plan finds fences

@@ -19,7 +19,7 @@ import (
 // that cluster runs, they are planned for the scopes that its seed will pause. It leaves out some prefixes.
 func ResumeScopes(v view.View, id uint64, snapshot view.Saved, except ...string) (steps []plan.Step) {
 	var scopes []recovery.Scope
-	if _, read := view.PausedScopes(v); read && v.ClusterID() == id {
+	if _, read := v.PausedScopes(); read && v.ClusterID() == id {
 		for _, p := range recovery.PausedScopes(v) {
 			if !p.IsUnused() {
 				scopes = append(scopes, p.Scope)
@@ -54,7 +54,7 @@ func unknownScopes(v view.View, known []recovery.Scope) (steps []plan.Step) {
 			continue
 		}
 		steps = append(steps, plan.UnknownWithoutRoot(v, plan.StepElectPrimary,
-			"choose the primary, start it if needed, and resume Patroni", h, view.PatroniClient(view.HostOrZero(v, h)).Path)...)
+			"choose the primary, start it if needed, and resume Patroni", h, v.HostOrZero(h).PatroniClient().Path)...)
 	}
 	return steps
 }
@@ -183,7 +183,7 @@ func (s pausedScope) chosenAndOthers(v view.View, all []recovery.Instance) (firs
 func (s pausedScope) inLane(v view.View, steps ...plan.Step) []plan.Step {
 	cluster := s.Cluster(v)
 	for i := range steps {
-		steps[i] = plan.Reading(steps[i], fact.OtherHosts(s.hosts...))
+		steps[i] = steps[i].Reading(fact.OtherHosts(s.hosts...))
 		steps[i].PostgresCluster = cluster
 	}
 	return plan.ForClient("patroni", plan.ForScope(s.Prefix, steps...)...)
@@ -315,7 +315,7 @@ func (s pausedScope) safeguardsWith(state func(recovery.Paused, view.View) error
 // when returns a condition on the scope, which also holds once it is not paused.
 func (s pausedScope) when(holds func(recovery.Paused, view.View) error) plan.Condition {
 	return func(v view.View) error {
-		if !view.HasReadPauseOf(v, s.Prefix) || !s.isItsCluster(v) {
+		if !v.HasReadPauseOf(s.Prefix) || !s.isItsCluster(v) {
 			return fmt.Errorf("the keys of cluster %s cannot be read yet", view.ID(cmp.Or(s.clusterID, v.ClusterID())))
 		}
 		if s.awaitsPause(v) {
@@ -344,7 +344,7 @@ func (s pausedScope) unlessRefused(holds func(recovery.Paused, view.View) error)
 }
 
 func (s pausedScope) hadObstacle(v view.View) bool {
-	scopes, _ := view.PausedScopes(v)
+	scopes, _ := v.PausedScopes()
 	before := view.WithPausedScopes(*v.Before, scopes)
 	before.WaivedSafeguards = v.WaivedSafeguards
 	p, _ := recovery.PausedScope(before, s.Prefix)

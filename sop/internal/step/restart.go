@@ -16,10 +16,10 @@ func RunningMembersAnswer(v view.View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
-		runs := ok && h.Reachable() && h.Facts.Units[view.UnitName(v, h.Name)].Runs()
-		rejectsAdmin := l.Denied != "" || view.FailedWith(l, view.FailedNoClientCertificate)
-		isUp := h.Facts.Units[view.UnitName(v, spec.Name)].Active == "active"
-		hasOtherCA := isUp && view.FailedWith(l, view.FailedUnknownAuthority, view.FailedClientRejected)
+		runs := ok && h.Reachable() && h.Facts.Units[v.UnitName(h.Name)].Runs()
+		rejectsAdmin := l.Denied != "" || l.FailedWith(view.FailedNoClientCertificate)
+		isUp := h.Facts.Units[v.UnitName(spec.Name)].Active == "active"
+		hasOtherCA := isUp && l.FailedWith(view.FailedUnknownAuthority, view.FailedClientRejected)
 		if runs && !l.Answers() && !rejectsAdmin && !hasOtherCA {
 			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
@@ -29,7 +29,7 @@ func RunningMembersAnswer(v view.View) error {
 
 // RestartAction returns the action that restarts etcd on a host, without waiting for it.
 func RestartAction(v view.View, h string) plan.Act {
-	return plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}
+	return plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: v.UnitName(h), NoBlock: true}}
 }
 
 // RestartEtcd returns the step that restarts etcd on a host, unless done holds.
@@ -64,8 +64,8 @@ func RestartFollower(v view.View, h string, done plan.Condition) []plan.Step {
 	m, _ := v.At(h)
 	needs := guard.MembershipSafeguards("", guard.EveryVoterAnswers(h), guard.VotersKeepUp(), guard.NotLeader(m.ID))
 	return []plan.Step{
-		plan.Reading(RestartEtcd(v, h, done, needs...), fact.OnlyUnit),
-		plan.Reading(WaitUntilAnswers(h, plan.All(guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h))),
+		RestartEtcd(v, h, done, needs...).Reading(fact.OnlyUnit),
+		WaitUntilAnswers(h, plan.All(guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h))).Reading(
 			fact.OnlyUnit),
 	}
 }

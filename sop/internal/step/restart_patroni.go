@@ -94,8 +94,8 @@ func (s pausedScope) needsNoRestart(before view.View, planned recovery.Instance)
 
 // isStranded reports whether a restore has replaced all members that a Patroni knows.
 func isStranded(v view.View, i recovery.Instance) bool {
-	isManaged := i.Config.Client == view.PatroniClient(view.HostOrZero(v, i.Host))
-	return isManaged && slices.Contains(view.RestoreInProgress(v).Stranded, i.Host)
+	isManaged := i.Config.Client == v.HostOrZero(i.Host).PatroniClient()
+	return isManaged && slices.Contains(v.RestoreInProgress().Stranded, i.Host)
 }
 
 // hasConsentForRestart is true for a primary whose restart the consent of a restore names.
@@ -107,9 +107,9 @@ func hasConsentForRestart(v view.View, i recovery.Instance) bool {
 func listsNewMember(i recovery.Instance) plan.Safeguard {
 	s := enoughLiveEndpoints(plan.Refresh{Host: i.Host})
 	s.Holds = func(v view.View) error {
-		h := view.HostOrZero(v, i.Host)
+		h := v.HostOrZero(i.Host)
 		endpoints := plan.ClientEndpoints(h, i.Config.Client)
-		if hasLiveVoter(v, i.Host, endpoints) || view.IsBehindProxy(h, i.Config.Path) {
+		if hasLiveVoter(v, i.Host, endpoints) || h.IsBehindProxy(i.Config.Path) {
 			return nil
 		}
 		return plan.RefusalSpec{

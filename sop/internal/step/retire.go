@@ -25,7 +25,7 @@ func ClearHost(v view.View, h, stamp string) []plan.Step { return clearHost(v, h
 
 // clearHost removes the credentials before the configuration, by which a run that continues finds them.
 func clearHost(v view.View, h, stamp string, credentials []plan.Step) []plan.Step {
-	l := view.LayoutOn(v, h)
+	l := v.LayoutOn(h)
 	steps := append([]plan.Step{DisableUnit(v, h)}, credentials...)
 	if maskedByFirstRelease(v, h) {
 		steps = append(steps, UnmaskUnit(v, h))
@@ -57,7 +57,7 @@ func onFormerMember(s plan.Step) plan.Step {
 
 // addClientEnv gives a removed member's host an etcdctl.sh if it has none. That file says where the cluster is.
 func addClientEnv(v view.View, h string) []plan.Step {
-	f, wasRead := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
+	f, wasRead := v.HostOrZero(h).Facts.Files[config.EnvPath]
 	if !wasRead || f.Exists || f.Problem != "" {
 		return nil
 	}
@@ -68,7 +68,7 @@ func addClientEnv(v view.View, h string) []plan.Step {
 // alone that cannot be edited. The step joins the batch of RetireHost, and so comes after its safeguards.
 func ForwardClients(v view.View, h string) []plan.Step {
 	edit := plan.Refresh{Host: h, File: view.EnvFile, Without: []string{h}}
-	f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
+	f := v.HostOrZero(h).Facts.Files[config.EnvPath]
 	if _, err := plan.RefreshedContent(v, f.Content, edit); err != nil || !f.Exists || plan.LeavesLoginFiles(v, h) {
 		return nil
 	}
@@ -81,7 +81,7 @@ func HasLeftovers(v view.View, name string) bool {
 	if !ok || !h.Reachable() {
 		return false
 	}
-	l, u := view.LayoutOn(v, name), h.Facts.Units[view.UnitName(v, name)]
+	l, u := v.LayoutOn(name), h.Facts.Units[v.UnitName(name)]
 	if u.Runs() || u.Enabled == "enabled" {
 		return true
 	}
@@ -96,16 +96,16 @@ func HasLeftovers(v view.View, name string) bool {
 }
 
 func holdsData(v view.View, name string) bool {
-	return slices.ContainsFunc(guard.EtcdDirs(v, name), func(d string) bool { return len(guard.DirEntries(view.HostOrZero(v, name).Facts.Dirs[d])) > 0 })
+	return slices.ContainsFunc(guard.EtcdDirs(v, name), func(d string) bool { return len(guard.DirEntries(v.HostOrZero(name).Facts.Dirs[d])) > 0 })
 }
 
 // maskedByFirstRelease recognises how the first release left a removed member's host:
 // the unit masked, the data set aside, the configuration in place. A mask in any other
 // state is an administrator's, and stays.
 func maskedByFirstRelease(v view.View, name string) bool {
-	facts := view.HostOrZero(v, name).Facts
+	facts := v.HostOrZero(name).Facts
 	_, removed := v.Admin.Removed[name]
 	hasLeft := removed && !plan.IsMemberHost(v, name)
-	isMasked := facts.Units[view.UnitName(v, name)].Load == "masked"
-	return hasLeft && isMasked && facts.Files[view.LayoutOn(v, name).Conf].Exists && !holdsData(v, name)
+	isMasked := facts.Units[v.UnitName(name)].Load == "masked"
+	return hasLeft && isMasked && facts.Files[v.LayoutOn(name).Conf].Exists && !holdsData(v, name)
 }

@@ -120,8 +120,8 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 				key, address, name, plan.AddressPlaceholder)
 		}
 	}
-	h := view.HostOrZero(v, name)
-	for _, f := range plan.SettingFiles(view.LayoutOn(v, name), wanted) {
+	h := v.HostOrZero(name)
+	for _, f := range plan.SettingFiles(v.LayoutOn(name), wanted) {
 		if h.Facts.Sums[f.Path] == "" {
 			return cmp.Or(view.CheckReadableOn(v, name, f.Path), error(plan.RefusalSpec{
 				Host:   name,
@@ -183,7 +183,7 @@ func SettingsEditable(name string) plan.Safeguard {
 						view.FilesWithVariables(v, varname.QuotaBackendBytes)),
 				}.Build()
 			}
-			if h := view.HostOrZero(v, name); len(h.Facts.Trials) > 0 {
+			if h := v.HostOrZero(name); len(h.Facts.Trials) > 0 {
 				return guard.CheckSettingsTrial(v, name, h.Facts.Etcd.Version, h.Facts.Trials[0])
 			}
 			return nil
@@ -235,7 +235,7 @@ func SlowElectionWarnings(v view.View, hosts []string) (warnings []advice.Note) 
 func EditSettings(v view.View, a plan.EditSettings, why string) []plan.Step {
 	edit := plan.Step{
 		ID:    plan.StepEditSettings,
-		Title: "edit " + view.ConfName(v, a.Host) + ": " + why,
+		Title: "edit " + v.ConfName(a.Host) + ": " + why,
 		Host:  a.Host,
 		Act:   a,
 		Until: guard.Edited(a),

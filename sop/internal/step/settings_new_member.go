@@ -95,7 +95,7 @@ func checkSettingsFit(v view.View, name string, c plan.CarriedSettings) error {
 		}
 	}
 	const onMembers = "change the setting on the members"
-	for _, f := range plan.SharedSettingFiles(view.LayoutOn(v, name), c.Values) {
+	for _, f := range plan.SharedSettingFiles(v.LayoutOn(name), c.Values) {
 		switch _, err := hostWithFile(v, f.Path, append(slices.Clone(c.From), name)); {
 		case !path.IsAbs(f.Path):
 			problem(onMembers, "%s names a file by a relative path, %s", f.Key, f.Path)
@@ -118,12 +118,12 @@ func checkSettingsFit(v view.View, name string, c plan.CarriedSettings) error {
 		case err != nil || k.Equal(want, got.Values[k.Name]): // settings-readable reports the error
 		case got.Values[k.Name] == "":
 			problem("name the members' configuration in etcd_conf and etcd_conf_form", "%s would have no effect in %s",
-				k, view.LayoutOn(v, name).Conf)
+				k, v.LayoutOn(name).Conf)
 		default:
 			problem("remove the setting there", "%s is set to %s in %s", k, got.Values[k.Name], got.Sources[k.Name])
 		}
 	}
-	if view.HostOrZero(v, name).Facts.Sums[c.Values["peer-key-file"]] == "" && view.LayoutOn(v, view.AnyHost).TLS {
+	if v.HostOrZero(name).Facts.Sums[c.Values["peer-key-file"]] == "" && v.LayoutOn(view.AnyHost).TLS {
 		if err := checkPeersAccept(v, name, c); err != nil {
 			problem("allow the new certificate on the members first, or put a certificate and key for "+name+
 				" where the members have their peer-cert-file and peer-key-file", "%v",
@@ -149,9 +149,9 @@ func checkPeersAccept(v view.View, name string, c plan.CarriedSettings) error {
 	}
 	for _, from := range c.From {
 		ca := c.Values[plan.PeerCASetting]
-		held := view.HostOrZero(v, from).Facts.Files[ca].Content
-		isSeparateFile := ca != view.LayoutOn(v, name).CA && len(held) > 0
-		if isSeparateFile && v.Admin.Signer != nil && !view.TrustsCA(v, held) {
+		held := v.HostOrZero(from).Facts.Files[ca].Content
+		isSeparateFile := ca != v.LayoutOn(name).CA && len(held) > 0
+		if isSeparateFile && v.Admin.Signer != nil && !v.TrustsCA(held) {
 			return errors.New(plan.PeerCASetting + " names " + ca +
 				", which lacks the CA in files/pki that signs its certificate")
 		}
@@ -164,7 +164,7 @@ func hostWithFile(v view.View, file string, hosts []string) (string, error) {
 	var holders, sums []string
 	var hidden error
 	for _, name := range hosts {
-		if sum := view.HostOrZero(v, name).Facts.Sums[file]; sum != "" {
+		if sum := v.HostOrZero(name).Facts.Sums[file]; sum != "" {
 			holders, sums = append(holders, name), append(sums, sum)
 		}
 		hidden = cmp.Or(hidden, view.CheckReadableOn(v, name, file))
@@ -180,12 +180,12 @@ func hostWithFile(v view.View, file string, hosts []string) (string, error) {
 // settings name. A step is skipped once done holds.
 func ProvideSettingsFiles(v view.View, name string, values settings.Values, from []string, done plan.Condition) []plan.Step {
 	var steps []plan.Step
-	for _, f := range plan.SharedSettingFiles(view.LayoutOn(v, name), values) {
+	for _, f := range plan.SharedSettingFiles(v.LayoutOn(name), values) {
 		holder, err := hostWithFile(v, f.Path, from)
 		if err != nil || holder == name { // same-settings reports the error
 			continue
 		}
-		want := view.HostOrZero(v, holder).Facts.Sums[f.Path]
+		want := v.HostOrZero(holder).Facts.Sums[f.Path]
 		same := func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err == nil && facts.Sums[f.Path] != want {
@@ -203,7 +203,7 @@ func ProvideSettingsFiles(v view.View, name string, values settings.Values, from
 		})
 	}
 	for _, dir := range view.LogDirs(values) {
-		user := view.LayoutOn(v, name).User
+		user := v.LayoutOn(name).User
 		steps = append(steps, plan.Step{
 			ID:    plan.StepMakeDir,
 			Title: "create " + dir,

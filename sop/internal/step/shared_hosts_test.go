@@ -21,7 +21,7 @@ func TestPrimaryOnASharedHost(t *testing.T) {
 	listsLeader := func(v *view.View) {
 		const page = `{"members":[{"name":"pg2","role":"leader","host":"` + sharedHost + `"}]}`
 		h := &v.Hosts[slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == replicaHost })]
-		h.Facts.HTTP[view.PatroniRESTURL(*v, *h, "cluster")] = host.Reply{Status: 200, Body: []byte(page)}
+		h.Facts.HTTP[v.PatroniRESTURL(*h, "cluster")] = host.Reply{Status: 200, Body: []byte(page)}
 		h.PatroniClusterReadAt = h.Taken
 	}
 	withRoles := func(ofOtherCluster, ofKeyHolder string) *viewtest.Site {

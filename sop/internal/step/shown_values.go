@@ -14,20 +14,20 @@ import (
 // PatroniUnit is the unit of the Patroni on a refusal's host.
 func PatroniUnit() show.Value {
 	return show.Computed("patroni", func(v view.View, name string) string {
-		return view.PatroniClient(view.HostOrZero(v, name)).Unit
+		return v.HostOrZero(name).PatroniClient().Unit
 	})
 }
 
 // VIPManagerUnit is the unit of the vip-manager on a refusal's host.
 func VIPManagerUnit() show.Value {
 	return show.Computed(config.VIPManagerUnit, func(v view.View, name string) string {
-		return plan.VIPManagerClient(view.HostOrZero(v, name)).Unit
+		return plan.VIPManagerClient(v.HostOrZero(name)).Unit
 	})
 }
 
 func vipManagerFile() show.Value {
 	return show.Computed(config.VIPManagerPath, func(v view.View, name string) string {
-		return plan.VIPManagerClient(view.HostOrZero(v, name)).Path
+		return plan.VIPManagerClient(v.HostOrZero(name)).Path
 	})
 }
 

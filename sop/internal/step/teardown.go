@@ -63,7 +63,7 @@ func CheckMayReplace(v view.View, clean, protected *bool) error {
 	}
 	at := guard.HostsWithEtcd(v)
 	exists := "exists"
-	if slices.ContainsFunc(at, func(h string) bool { return !view.HostOrZero(v, h).Reachable() }) {
+	if slices.ContainsFunc(at, func(h string) bool { return !v.HostOrZero(h).Reachable() }) {
 		exists = "may exist"
 	}
 	switch {
@@ -157,7 +157,7 @@ func StopStages(v view.View, steps []plan.Step) []plan.Stage {
 // RemoveOldConf returns the steps after which a stopped member cannot start.
 func RemoveOldConf(v view.View, h string) []plan.Step {
 	block := blockStart(v, h)
-	steps := slices.Concat(block, BackUpConf(v, h), []plan.Step{RemoveFile(plan.StepRemoveConfig, h, view.LayoutOn(v, h).Conf, "remove the old "+view.ConfName(v, h))})
+	steps := slices.Concat(block, BackUpConf(v, h), []plan.Step{RemoveFile(plan.StepRemoveConfig, h, v.LayoutOn(h).Conf, "remove the old "+v.ConfName(h))})
 	if len(block) > 0 {
 		steps = append(steps, DaemonReload(h))
 	}

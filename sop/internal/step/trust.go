@@ -115,7 +115,7 @@ func StartedAfterChange(name, unit string, paths ...string) plan.Condition {
 // TrustLoaded holds when the member on a host has loaded its current trust bundle.
 func TrustLoaded(name string) plan.Condition {
 	return func(v view.View) error {
-		return StartedAfterChange(name, view.UnitName(v, name), view.LayoutOn(v, name).CA)(v)
+		return StartedAfterChange(name, v.UnitName(name), v.LayoutOn(name).CA)(v)
 	}
 }
 
@@ -125,7 +125,7 @@ func ClientHasLoaded(c plan.ClientTLS, paths ...string) plan.Condition {
 		if c.Kind != view.VIPConf {
 			return nil // it reads them for each connection
 		}
-		return StartedAfterChange(c.Host, plan.ClientReading(view.HostOrZero(v, c.Host), c.From).Unit, paths...)(v)
+		return StartedAfterChange(c.Host, plan.ClientReading(v.HostOrZero(c.Host), c.From).Unit, paths...)(v)
 	}
 }
 
@@ -149,7 +149,7 @@ func OtherCA(a view.AdminView) []byte {
 
 // EditedTrustBundle returns the trust bundle with the edit applied.
 func EditedTrustBundle(v view.View, a plan.EditTrust) (host.WriteFile, error) {
-	f := view.HostOrZero(v, a.Host).Facts.Files[a.Path]
+	f := v.HostOrZero(a.Host).Facts.Files[a.Path]
 	text, err := PEMContent(v, plan.PEMFile{Host: a.Host, Path: a.Path})
 	if err != nil {
 		return host.WriteFile{}, err

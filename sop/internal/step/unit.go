@@ -22,14 +22,14 @@ func writeUnit(v view.View, h string) []plan.Step {
 	in := view.InstallationOn(v, h)
 	// A package's unit becomes visible only after unmasking, and may be the right one.
 	unmask := UnmaskUnit(v, h)
-	unmask.Together = view.HostOrZero(v, h).Facts.Units[in.Unit].Load != "masked"
+	unmask.Together = v.HostOrZero(h).Facts.Units[in.Unit].Load != "masked"
 	steps := []plan.Step{unmask}
 	if !guard.IsConfiguredInUnit(in.Layout) {
 		write := plan.Step{
 			ID:    plan.StepWriteUnit,
 			Title: "write the unit",
 			Host:  h,
-			Act:   plan.Install{Host: h, File: view.UnitFile, At: view.CustomPath(v, h, view.UnitFile)},
+			Act:   plan.Install{Host: h, File: view.UnitFile, At: v.CustomPath(h, view.UnitFile)},
 			Until: guard.UnitInstalled(h),
 		}
 		steps = append(steps, Batched(append(BackUpUnit(v, h, write.Until), write)...)...)
@@ -61,19 +61,19 @@ func plannedSettings(v view.View, name string, m config.Member) (settings.Config
 	if err != nil {
 		return settings.Config{}, err
 	}
-	return guard.ReaderWithPlannedUnit(v, name).Assuming(view.LayoutOn(v, name).Conf, content).Resolve()
+	return guard.ReaderWithPlannedUnit(v, name).Assuming(v.LayoutOn(name).Conf, content).Resolve()
 }
 
 // UnitHasOwnIdentity checks that a host would start as the member that an Install describes, and not
 // with the identity of the member that its files come from.
 func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 	name := a.Host
-	if view.LayoutOn(v, name).Form == config.YAML { // etcd ignores all but that file
+	if v.LayoutOn(name).Form == config.YAML { // etcd ignores all but that file
 		return nil
 	}
 	m := plan.ConfigToInstall(v, a)
 	got, err := plannedSettings(v, name, m)
-	want, conf := plan.RenderedSettings(m), view.LayoutOn(v, name).Conf
+	want, conf := plan.RenderedSettings(m), v.LayoutOn(name).Conf
 	for _, key := range want.Names() {
 		k := settings.Lookup(key)
 		namesCluster := key == "initial-cluster" || key == "initial-cluster-state"
@@ -95,7 +95,7 @@ func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 
 // ReloadEditedUnit returns the step that makes systemd read a configuration that is in a unit.
 func ReloadEditedUnit(v view.View, h string) []plan.Step {
-	if hv, inspected := v.Host(h); view.LayoutOn(v, h).Form != config.Flags || !inspected || !hv.Reachable() {
+	if hv, inspected := v.Host(h); v.LayoutOn(h).Form != config.Flags || !inspected || !hv.Reachable() {
 		return nil
 	}
 	return []plan.Step{DaemonReload(h)}
@@ -104,13 +104,13 @@ func ReloadEditedUnit(v view.View, h string) []plan.Step {
 // UnmaskUnit returns the step that runs systemctl unmask for etcd's unit on a host.
 func UnmaskUnit(v view.View, h string) plan.Step {
 	return OnHost(plan.StepUnmaskUnit, "unmask the unit", h,
-		host.Systemctl{Verb: host.Unmask, Unit: view.UnitName(v, h)}, guard.NotMasked(h))
+		host.Systemctl{Verb: host.Unmask, Unit: v.UnitName(h)}, guard.NotMasked(h))
 }
 
 // blockStart makes a unit require its configuration. Packaged units treat the file
 // as optional, and would start an empty cluster with etcd's defaults without it.
 func blockStart(v view.View, h string) []plan.Step {
-	l := view.LayoutOn(v, h)
+	l := v.LayoutOn(h)
 	if l.Form == config.YAML {
 		return nil // etcd exits if its --config-file is missing
 	}
@@ -137,10 +137,10 @@ func MakeDropInDir(h, dir string) plan.Step {
 
 // UnblockStart undoes blockStart.
 func UnblockStart(v view.View, h string) []plan.Step {
-	if view.LayoutOn(v, h).Form == config.YAML {
+	if v.LayoutOn(h).Form == config.YAML {
 		return nil
 	}
-	return []plan.Step{RemoveFile(plan.StepUnblockStart, h, member.StartBlock(view.LayoutOn(v, h)), "remove the drop-in of a removed member")}
+	return []plan.Step{RemoveFile(plan.StepUnblockStart, h, member.StartBlock(v.LayoutOn(h)), "remove the drop-in of a removed member")}
 }
 
 // DaemonReload returns the step that runs systemctl daemon-reload on a host.
@@ -153,38 +153,38 @@ func DaemonReload(h string) plan.Step {
 // as disabled.
 func DisableUnit(v view.View, h string) plan.Step {
 	// Until the next daemon-reload, systemd calls a loaded unit whose file was removed "bad".
-	removed := plan.All(guard.UnitFileState(h, "bad", "not-found"), guard.FileGone(h, view.LayoutOn(v, h).UnitPath()))
+	removed := plan.All(guard.UnitFileState(h, "bad", "not-found"), guard.FileGone(h, v.LayoutOn(h).UnitPath()))
 	return OnHost(plan.StepDisableUnit, "disable the unit", h,
-		host.Systemctl{Verb: host.Disable, Unit: view.UnitName(v, h)},
+		host.Systemctl{Verb: host.Disable, Unit: v.UnitName(h)},
 		plan.AnyOf(removed, guard.UnitFileState(h, "disabled", "masked", "")))
 }
 
 // EnableUnit returns the step that makes etcd start at boot. It does not start etcd.
 func EnableUnit(v view.View, h string) plan.Step {
 	return OnHost(plan.StepEnableUnit, "enable the unit", h,
-		host.Systemctl{Verb: host.Enable, Unit: view.UnitName(v, h)}, guard.UnitFileState(h, "enabled"))
+		host.Systemctl{Verb: host.Enable, Unit: v.UnitName(h)}, guard.UnitFileState(h, "enabled"))
 }
 
 // StartUnit does not wait for the readiness notification of Type=notify, which etcd sends only
 // once it has a quorum.
 func StartUnit(v view.View, h string, needs ...plan.Safeguard) plan.Step {
 	needs = append(needs, guard.NoProxy(h)) // systemd reports no drop-in until the unit itself exists
-	return plan.Reading(OnHost(plan.StepStart, "start etcd", h,
-		host.Systemctl{Verb: host.Start, Unit: view.UnitName(v, h), NoBlock: true},
+	return OnHost(plan.StepStart, "start etcd", h,
+		host.Systemctl{Verb: host.Start, Unit: v.UnitName(h), NoBlock: true},
 		guard.UnitRunning(h),
-		needs...), fact.OnlyUnit)
+		needs...).Reading(fact.OnlyUnit)
 }
 
 // StopUnit returns the step that stops etcd on a host and waits until it has stopped. The step has no
 // safeguards.
 func StopUnit(v view.View, h string) plan.Step {
-	return plan.Reading(plan.Step{
+	return plan.Step{
 		ID:       plan.StepStop,
 		Title:    "stop etcd",
 		Host:     h,
-		Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: view.UnitName(v, h), NoBlock: true}},
+		Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: v.UnitName(h), NoBlock: true}},
 		Until:    plan.All(guard.UnitStopped(h), guard.NotOutsideUnit(h)),
 		Patience: plan.Electing,
 		Etcd:     true,
-	}, fact.OnlyUnit)
+	}.Reading(fact.OnlyUnit)
 }

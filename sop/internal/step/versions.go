@@ -34,7 +34,7 @@ func InstalledVersionMatches(name string) plan.Safeguard {
 			return plan.RefusalSpec{
 				Host: name,
 				Found: fmt.Sprintf("there is no usable etcd at %s%s",
-					view.LayoutOn(v, name).Binary, guard.ColonSuffix(b.Problem)),
+					v.LayoutOn(name).Binary, guard.ColonSuffix(b.Problem)),
 				Needed: "an installed etcd",
 				Hint:   advice.Say("install the version that the members run"),
 			}.Build()

@@ -36,7 +36,7 @@ func vipConfig(v view.View, name string) (ip string, endpoints []string) {
 	if err != nil {
 		return "", nil
 	}
-	content := facts.Files[plan.VIPManagerClient(view.HostOrZero(v, name)).Path].Content
+	content := facts.Files[plan.VIPManagerClient(v.HostOrZero(name)).Path].Content
 	endpoints, _ = config.VIPManagerEndpoints(content)
 	m, err := config.ParseVIPManager(content)
 	if err != nil {
@@ -53,7 +53,7 @@ func VIPHealthy(name, cluster string) plan.Condition {
 		if err != nil {
 			return err
 		}
-		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+		u := facts.Units[plan.VIPManagerClient(v.HostOrZero(name)).Unit]
 		if u.Active != "active" || u.PID == 0 {
 			return fmt.Errorf("vip-manager on %s is %s (%s)%s",
 				name, textfmt.OrNone(u.Active), textfmt.OrNone(u.Sub), guard.ExitStatusSuffix(u))
@@ -77,7 +77,7 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	p := health.PostgresState(v, cluster)
 	var bear []string
 	for _, h := range p.Hosts {
-		if view.HasAddress(v, h, ip) {
+		if v.HasAddress(h, ip) {
 			bear = append(bear, h)
 		}
 	}
@@ -141,7 +141,7 @@ func VIPVersionSupported(name, cluster string) plan.Safeguard {
 					Needed: "vip-manager 2 or newer",
 					Hint:   advice.Say("install a newer vip-manager, or disable its unit: this version cannot have been working"),
 				}.Build()
-			case reported == "" && (view.HasAddress(v, name, ip) && checkVIPLocation(v, name, cluster, ip) == nil):
+			case reported == "" && (v.HasAddress(name, ip) && checkVIPLocation(v, name, cluster, ip) == nil):
 				return nil // the version is unknown, but it works
 			case reported == "":
 				return plan.RefusalSpec{
@@ -163,7 +163,7 @@ func VIPConfigValid(name string) plan.Safeguard {
 			if err != nil {
 				return err
 			}
-			if _, err := config.ParseVIPManager(facts.Files[plan.VIPManagerClient(view.HostOrZero(v, name)).Path].Content); err != nil {
+			if _, err := config.ParseVIPManager(facts.Files[plan.VIPManagerClient(v.HostOrZero(name)).Path].Content); err != nil {
 				return plan.RefusalSpec{
 					Host:   name,
 					Found:  err.Error(),
@@ -186,7 +186,7 @@ func VIPManagersRun(p health.PostgresView) plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range p.Hosts {
-				hv := view.HostOrZero(v, h)
+				hv := v.HostOrZero(h)
 				c := plan.VIPManagerClient(hv)
 				if u := hv.Facts.Units[c.Unit]; u.Active == "failed" && !c.IsOnlyInstalled(hv.Facts) {
 					all = append(all, plan.RefusalSpec{
@@ -213,7 +213,7 @@ func VIPOf(v view.View, name string) string {
 }
 
 func isVIPFileHidden(v view.View, name string) bool {
-	return view.CheckReadableOn(v, name, plan.VIPManagerClient(view.HostOrZero(v, name)).Path) != nil
+	return view.CheckReadableOn(v, name, plan.VIPManagerClient(v.HostOrZero(name)).Path) != nil
 }
 
 // hostsWithVIP returns the PostgreSQL hosts with a vip-manager that uses this cluster, or may do so.
@@ -245,12 +245,12 @@ func MisplacedVIPs(v view.View) (all []error) {
 // VIPManagerProblems reports vip-managers that have failed, and files whose VIP differs from the inventory's.
 func VIPManagerProblems(v view.View) (all []advice.Note) {
 	for _, pg := range hostsWithVIP(v) {
-		h, ip := view.HostOrZero(v, pg.Host), VIPOf(v, pg.Host)
+		h, ip := v.HostOrZero(pg.Host), VIPOf(v, pg.Host)
 		var state string
 		switch u := h.Facts.Units[plan.VIPManagerClient(h).Unit]; {
 		case u.Active == "failed":
 			state = "has failed" + guard.ExitStatusSuffix(u)
-		case u.Active == "inactive" && u.Enabled == "enabled" && view.RunsClient(h, view.PatroniClient(h)):
+		case u.Active == "inactive" && u.Enabled == "enabled" && h.RunsClient(h.PatroniClient()):
 			state = "is stopped"
 		}
 		if state != "" && !view.IsLoopback(ip) {

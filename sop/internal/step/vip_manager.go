@@ -27,7 +27,7 @@ func VIPRunningEndpoints(v view.View, name string) []string {
 	if err != nil {
 		return nil
 	}
-	u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+	u := facts.Units[plan.VIPManagerClient(v.HostOrZero(name)).Unit]
 	edits := v.Admin.Clients.VIP[name]
 	k := slices.IndexFunc(edits, func(e view.VIPEdit) bool { return e.PID != 0 && e.PID == u.PID && e.BootID == facts.BootID })
 	_, now := vipConfig(v, name)
@@ -38,7 +38,7 @@ func VIPRunningEndpoints(v view.View, name string) []string {
 		return edits[0].Before
 	case k > 0: // it started between the previous edit and this one
 		return commonEndpoints(edits[k-1].After, edits[k].Before)
-	case startedSinceChange(view.HostOrZero(v, name), plan.VIPManagerClient(view.HostOrZero(v, name))):
+	case startedSinceChange(v.HostOrZero(name), plan.VIPManagerClient(v.HostOrZero(name))):
 		return now
 	}
 	return commonEndpoints(edits[len(edits)-1].After, now)
@@ -53,9 +53,9 @@ func vipEndpointsGuessed(v view.View, name string) bool {
 	}
 	edits := v.Admin.Clients.VIP[name]
 	if len(edits) == 0 {
-		return plan.VIPFileChangedExternally(view.HostOrZero(v, name))
+		return plan.VIPFileChangedExternally(v.HostOrZero(name))
 	}
-	first, unit := edits[0], plan.VIPManagerClient(view.HostOrZero(v, name)).Unit
+	first, unit := edits[0], plan.VIPManagerClient(v.HostOrZero(name)).Unit
 	isSameProcess := first.PID == facts.Units[unit].PID && first.BootID == facts.BootID
 	return first.Unread && isSameProcess
 }
@@ -79,7 +79,7 @@ func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 		if (asked || len(a.Without) > 0) && vipEndpointsGuessed(v, a.Host) {
 			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: "+
 				"%s was changed outside etcdrill after it started",
-				a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path)
+				a.Host, plan.VIPManagerClient(v.HostOrZero(a.Host)).Path)
 		}
 		if n, least := plan.CountLiveVotersIn(v, runs, a.Without), min(2, len(want)); n < least {
 			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available",
@@ -97,7 +97,7 @@ func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 func VIPOrder(v view.View, p health.PostgresView) []string {
 	rank := func(h string) int {
 		switch ip, _ := vipConfig(v, h); {
-		case !view.HasAddress(v, h, ip):
+		case !v.HasAddress(h, ip):
 			return 0
 		case p.Leader != "" && p.Leader != h && !view.IsLoopback(ip):
 			return -1
@@ -114,7 +114,7 @@ func UnknownVIPRestart(v view.View, h string) []plan.Step {
 	if !vipManagerRuns(v, h) {
 		return nil
 	}
-	file := plan.VIPManagerClient(view.HostOrZero(v, h)).Path
+	file := plan.VIPManagerClient(v.HostOrZero(h)).Path
 	return plan.UnknownWithoutRoot(v, plan.StepRestartVIPManager, "restart vip-manager", h, file)
 }
 
@@ -139,7 +139,7 @@ func unknownRestartFor(v view.View, c plan.EndpointChange, h string) []plan.Step
 // vipUpdate returns the updates of vip-manager's files in one PostgreSQL cluster.
 func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r EndpointUpdate) {
 	for _, h := range VIPOrder(v, p) {
-		a := c.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
+		a := c.RefreshFor(h, plan.VIPManagerClient(v.HostOrZero(h)))
 		if !r.include(v, a) {
 			continue
 		}
@@ -159,7 +159,7 @@ func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r End
 		}
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))
 		r.add(view.VIPConf, []string{h}, vipRestartSteps(v, a, p, c.RestartVIPManagers)...)
-		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
+		if ip, _ := vipConfig(v, h); v.HasAddress(h, ip) {
 			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
 		if vipEndpointsGuessed(v, h) {
@@ -214,7 +214,7 @@ func hasUntestedEdit(v view.View, name string) bool {
 // HostsWithWorkingEdit returns the hosts whose vip-manager has started since an untested edit, and works.
 func HostsWithWorkingEdit(v view.View) (hosts []string) {
 	for _, pg := range v.Wanted.Postgres {
-		edit, h := lastVIPEdit(v, pg.Host), view.HostOrZero(v, pg.Host)
+		edit, h := lastVIPEdit(v, pg.Host), v.HostOrZero(pg.Host)
 		isSameProcess := edit.PID == vipManagerPID(v, pg.Host) && edit.BootID == h.Facts.BootID
 		if !hasUntestedEdit(v, pg.Host) || isSameProcess {
 			continue
@@ -238,13 +238,13 @@ func vipRestartUnfinished(v view.View, name, cluster string) bool {
 	if err != nil {
 		return false
 	}
-	u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+	u := facts.Units[plan.VIPManagerClient(v.HostOrZero(name)).Unit]
 	return u.Active == "failed" || u.Sub == "auto-restart" || !u.Since.IsZero() && facts.Clock.Sub(u.Since) < RecheckWindow
 }
 
 // RestartVIPManager returns the action that restarts the unit of the managed vip-manager on a host.
 func RestartVIPManager(v view.View, h string) plan.Act {
-	unit := plan.VIPManagerClient(view.HostOrZero(v, h)).Unit
+	unit := plan.VIPManagerClient(v.HostOrZero(h)).Unit
 	a := plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: unit}}
 	if unit != config.VIPManagerUnit {
 		return plan.RestartClient{On: a}
@@ -258,7 +258,7 @@ func vipRestartSteps(v view.View, a plan.Refresh, p health.PostgresView, asked b
 	h := a.Host
 	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
 	return []plan.Step{
-		plan.Reading(plan.Step{
+		plan.Step{
 			ID:    plan.StepRestartVIPManager,
 			Title: "restart vip-manager",
 			Host:  h,
@@ -272,35 +272,35 @@ func vipRestartSteps(v view.View, a plan.Refresh, p health.PostgresView, asked b
 				vipManagerAccepted(h),
 				PostgresHealthy(p),
 			},
-		}, fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes),
-		plan.Reading(plan.Step{
+		}.Reading(fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes),
+		plan.Step{
 			ID:       plan.StepWaitVIP,
 			Title:    "wait for the VIP",
 			Host:     h,
 			Until:    plan.AnyOf(vipExitedOrTimedOut(h), sound),
 			Patience: plan.Settling,
 			Longer:   VIPTimeout,
-		}, fact.OtherHosts(p.Hosts...)),
-		plan.Reading(plan.Step{
+		}.Reading(fact.OtherHosts(p.Hosts...)),
+		plan.Step{
 			ID:    plan.StepRollBackVIPManager,
 			Title: "roll back the endpoints if the VIP stays down",
 			Host:  h,
 			Act:   plan.PutBack{Host: h},
 			Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h)),
-		}, fact.OtherHosts(p.Hosts...)),
-		plan.Reading(plan.Step{
+		}.Reading(fact.OtherHosts(p.Hosts...)),
+		plan.Step{
 			ID:    plan.StepRestartAfterRollback,
 			Title: "restart vip-manager if rolled back",
 			Host:  h,
 			Act:   restart,
 			Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h)),
-		}, fact.OtherHosts(p.Hosts...)),
-		plan.Reading(plan.Step{
+		}.Reading(fact.OtherHosts(p.Hosts...)),
+		plan.Step{
 			ID:    plan.StepCheckVIP,
 			Title: "check that the VIP is up with the new endpoints",
 			Host:  h,
 			Until: plan.All(vipEditKept(a), sound),
-		}, fact.OtherHosts(p.Hosts...)),
+		}.Reading(fact.OtherHosts(p.Hosts...)),
 	}
 }
 
@@ -314,7 +314,7 @@ func vipUnaffectedByEdit(name string) plan.Condition {
 			return err
 		}
 		canRollBack := hasUntestedEdit(v, name) && hasLiveVoter(v, name, VIPRollbackList(v, name))
-		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+		u := facts.Units[plan.VIPManagerClient(v.HostOrZero(name)).Unit]
 		if canRollBack && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
 			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
 		}
@@ -331,7 +331,7 @@ func vipExitedOrTimedOut(name string) plan.Condition {
 		if err != nil {
 			return err
 		}
-		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
+		u := facts.Units[plan.VIPManagerClient(v.HostOrZero(name)).Unit]
 		if u.PID == 0 || u.Active != "active" {
 			return nil
 		}
@@ -352,7 +352,7 @@ func vipFileRolledBack(name string) plan.Condition {
 		_, now := vipConfig(v, name)
 		if !edit.Back || !config.SameEndpoints(now, edit.After) {
 			return fmt.Errorf("%s on %s has the new endpoints",
-				plan.VIPManagerClient(view.HostOrZero(v, name)).Path, name)
+				plan.VIPManagerClient(v.HostOrZero(name)).Path, name)
 		}
 		return nil
 	}
@@ -386,5 +386,5 @@ func vipEditKept(a plan.Refresh) plan.Condition {
 
 // vipManagerRuns reports whether the unit of vip-manager runs on a host.
 func vipManagerRuns(v view.View, name string) bool {
-	return view.UnitRuns(v, name, plan.VIPManagerClient(view.HostOrZero(v, name)).Unit)
+	return v.UnitRuns(name, plan.VIPManagerClient(v.HostOrZero(name)).Unit)
 }

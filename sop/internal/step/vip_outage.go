@@ -46,7 +46,7 @@ func VIPOutageWarnings(v view.View) []advice.Note {
 
 // vipManagerVersion returns what the program reports, and its path.
 func vipManagerVersion(v view.View, name string) (reported, path string) {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, path := range plan.VIPManagerPaths(h) {
 		if reported := h.Facts.Programs[path].Version; reported != "" {
 			return reported, path

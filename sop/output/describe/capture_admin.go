@@ -16,7 +16,7 @@ import (
 func (c *capturer) describeAdmin(history journal.History) {
 	state := c.v.Admin
 	c.Admin.Recorded = recordedCluster(c.v)
-	c.Admin.Login = c.Auth && view.FirstAuthRejection(c.v) == nil
+	c.Admin.Login = c.Auth && c.v.FirstAuthRejection() == nil
 	c.Admin.Pending = slices.Clone(state.Debts)
 	c.Admin.Runs = notableRuns(history.OfCluster(state.ClusterID))
 	if state.CA != "" {

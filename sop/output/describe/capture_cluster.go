@@ -79,7 +79,7 @@ func observeForCapture(ctx context.Context, s *observe.Observer, subjects []stri
 }
 
 func reachesAnything(v view.View) bool {
-	memberAnswers := v.Exists() || view.FirstAuthRejection(v) != nil
+	memberAnswers := v.Exists() || v.FirstAuthRejection() != nil
 	return memberAnswers || slices.ContainsFunc(v.Hosts, view.HostView.Reachable)
 }
 
@@ -131,7 +131,7 @@ func (c *capturer) describeData() {
 }
 
 func (c *capturer) describeAuth() {
-	isEnabled, isKnown := view.AuthEnabled(c.v)
+	isEnabled, isKnown := c.v.AuthEnabled()
 	c.Auth = isEnabled
 	switch {
 	case isEnabled:
@@ -169,7 +169,7 @@ func (c *capturer) hasHostOf(m view.Member) bool {
 // describeLags says how far each member is behind the most advanced one.
 func (c *capturer) describeLags() {
 	all := view.HostCopies(c.v)
-	last := lastIndexOf(view.OwnClusterID(c.v), all)
+	last := lastIndexOf(c.v.OwnClusterID(), all)
 	for _, onHost := range all {
 		if h := c.Host(onHost.Host); h != nil && h.Member != nil {
 			h.Member.Behind = lagOf(c.v, onHost, last)
@@ -195,7 +195,7 @@ func lagOf(v view.View, c copies.Copy, last uint64) int64 {
 		return 0
 	}
 	m, _ := view.MemberOnHost(v, c.Host)
-	works := v.Linear && view.CountsForQuorum(v, m)
+	works := v.Linear && v.CountsForQuorum(m)
 	lag := int64(last - c.Last)
 	if works && lag <= inFlight {
 		return 0

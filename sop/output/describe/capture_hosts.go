@@ -70,7 +70,7 @@ func (c *capturer) addEtcdHost(v view.View, name string) {
 		c.assumeInstalled(h, s)
 		return
 	}
-	facts := view.HostOrZero(v, name).Facts
+	facts := v.HostOrZero(name).Facts
 	installed := cmp.Or(facts.Programs[h.Installation.Binary].Version, facts.Etcd.Version)
 	if installed != "" && h.Version != "" && installed != h.Version {
 		h.Running = h.Version
@@ -82,8 +82,8 @@ func (c *capturer) addEtcdHost(v view.View, name string) {
 	for _, other := range v.Wanted.Hosts {
 		problem, tried := view.PeerLink{name, other.Name}.DialResult(v, 0)
 		blocked := tried && problem != "" && !view.HostFailedWith(problem, view.FailedRefused)
-		broken := slices.Contains(view.BrokenLinks(v), view.PeerLink{name, other.Name}) && view.CertProblem(v, name) == nil && view.CertProblem(v, other.Name) == nil
-		if other.Name != name && view.HostOrZero(v, other.Name).Reachable() && (blocked || broken) {
+		broken := slices.Contains(v.BrokenLinks(), view.PeerLink{name, other.Name}) && view.CertProblem(v, name) == nil && view.CertProblem(v, other.Name) == nil
+		if other.Name != name && v.HostOrZero(other.Name).Reachable() && (blocked || broken) {
 			h.CutOff = append(h.CutOff, other.Name)
 		}
 	}
@@ -95,8 +95,8 @@ var unusualInName = regexp.MustCompile(`^\W|[^\w.@-]`)
 func dependentsOn(v view.View, name string) (all []capture.Dependent) {
 	roles := map[guard.UnitRole]string{guard.RunsDatabase: "postgres", guard.RunsVIP: "vip-manager"}
 	plain := func(unit string) string { return unusualInName.ReplaceAllString(unit, "_") }
-	h := view.HostOrZero(v, name)
-	etcd := view.UnitName(v, name)
+	h := v.HostOrZero(name)
+	etcd := v.UnitName(name)
 	for _, d := range h.Facts.Units[etcd].Dependents {
 		captured := capture.Dependent{
 			Unit: plain(d.Name), Directive: d.Directive, Role: roles[guard.RoleOf(h, d)], Runs: d.Runs, Enabled: d.Enabled,
@@ -116,7 +116,7 @@ func (c *capturer) wasMember(v view.View, s view.MemberState) bool {
 	}
 	_, listed := v.Wanted.Host(s.Host)
 	_, err := view.InstallationOn(v, s.Host).Configured()
-	founded := v.Admin.ClusterID != 0 || len(view.HostCopies(v)) > 0 || view.FirstAuthRejection(v) != nil
+	founded := v.Admin.ClusterID != 0 || len(view.HostCopies(v)) > 0 || v.FirstAuthRejection() != nil
 	return !v.Exists() && listed && founded && s.Data != view.DataForeign && (!s.Reachable || err == nil || s.Data == view.DataOwn)
 }
 
@@ -162,7 +162,7 @@ func (c *capturer) assumeInstalled(h *capture.Host, s view.MemberState) {
 }
 
 func (c *capturer) describeService(v view.View, s view.MemberState, h *capture.Host) {
-	local, asked := view.HostOrZero(v, s.Host).Facts.HTTP[health.VersionURL(v, s.Host)]
+	local, asked := v.HostOrZero(s.Host).Facts.HTTP[health.VersionURL(v, s.Host)]
 	switch {
 	case s.Report.Answers() && s.Unit.Active != "activating", s.Report.Denied != "":
 		h.Service = capture.Running
@@ -174,7 +174,7 @@ func (c *capturer) describeService(v view.View, s view.MemberState, h *capture.H
 		if h.Service = capture.Starting; s.Alive && s.Report.Leader != 0 {
 			h.Service = capture.Running
 		}
-	case s.Unit.Runs() && (s.Member.Learner && c.Auth || view.CertProblem(v, s.Host) != nil || v.Admin.CA == "" && view.LayoutOn(v, s.Host).TLS):
+	case s.Unit.Runs() && (s.Member.Learner && c.Auth || view.CertProblem(v, s.Host) != nil || v.Admin.CA == "" && v.LayoutOn(s.Host).TLS):
 		h.Service = capture.Running
 	case s.Unit.Runs() && asked && (local.Status != 0 || view.HostFailedWith(local.Problem, view.FailedCertificate)):
 		h.Service, h.Reach = capture.Running, capture.NoClientPort
@@ -187,7 +187,7 @@ func (c *capturer) describeService(v view.View, s view.MemberState, h *capture.H
 
 func (c *capturer) dataOf(v view.View, s view.MemberState, h *capture.Host) capture.Data {
 	copied, found := view.CopyOn(v, s.Host)
-	dir := view.HostOrZero(v, s.Host).Facts.Dirs[h.Installation.DataDir]
+	dir := v.HostOrZero(s.Host).Facts.Dirs[h.Installation.DataDir]
 	switch {
 	case s.Data == view.DataForeign:
 		return capture.Foreign
@@ -223,7 +223,7 @@ func (c *capturer) dataOf(v view.View, s view.MemberState, h *capture.Host) capt
 }
 
 func (c *capturer) partsOf(v view.View, h *capture.Host) (parts []capture.Part) {
-	in, facts := view.InstallationOn(v, h.Name), view.HostOrZero(v, h.Name).Facts
+	in, facts := view.InstallationOn(v, h.Name), v.HostOrZero(h.Name).Facts
 	exists := func(file string) bool { return facts.Files[file].Exists || facts.Files[file].Problem != "" }
 	_, err := in.Configured()
 	configured := err == nil || plan.IsHiddenError(in.Problem)
@@ -284,14 +284,14 @@ func sharedSettings(values settings.Values) capture.Settings {
 }
 
 func (c *capturer) installationOf(v view.View, name string) *capture.Installation {
-	in, files := view.InstallationOn(v, name), view.HostOrZero(v, name).Facts.Files
+	in, files := view.InstallationOn(v, name), v.HostOrZero(name).Facts.Files
 	values, own := memberSettings(v, name)
 	out := &capture.Installation{
 		Name: cmp.Or(in.Name, "member-"+plan.Digest(name)), PeerURL: in.PeerURL, ClientURL: in.ClientURL, Unit: in.Unit, Binary: in.Binary, User: in.User, Form: string(in.Form), Conf: in.Conf,
 		DataDir: in.DataDir, WALDir: in.WALDir, Settings: sharedSettings(values), State: values["initial-cluster-state"],
-		Packaged: strings.Contains(cmp.Or(view.HostOrZero(v, name).Facts.Units[in.Unit].Path, in.Template.Unit.Path), "/lib/systemd/"),
+		Packaged: strings.Contains(cmp.Or(v.HostOrZero(name).Facts.Units[in.Unit].Path, in.Template.Unit.Path), "/lib/systemd/"),
 	}
-	for _, file := range view.HostOrZero(v, name).Facts.Units[in.Unit].DropIns {
+	for _, file := range v.HostOrZero(name).Facts.Units[in.Unit].DropIns {
 		if path.Dir(file) == in.JoinDropInDir() && file != in.JoinDropInPath() {
 			out.DropIns = append(out.DropIns, path.Base(file))
 		}
@@ -374,7 +374,7 @@ func (c *capturer) hostsAt(endpoints []string) (names []string) {
 }
 
 func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
-	hv := view.HostOrZero(v, name)
+	hv := v.HostOrZero(name)
 	add := func(client capture.Client, endpoints []string) {
 		if client.Kind != "etcdctl" && !config.MeetsCluster(endpoints, plan.KnownURLs(v, name)) {
 			return // a client of another cluster
@@ -392,7 +392,7 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 		}
 	}
 	for _, found := range hv.FoundClients {
-		client, file := capture.Client{Kind: string(found.Kind), Path: found.Path, Runs: view.RunsClient(hv, found)}, hv.Facts.Files[found.Path]
+		client, file := capture.Client{Kind: string(found.Kind), Path: found.Path, Runs: hv.RunsClient(found)}, hv.Facts.Files[found.Path]
 		if file.Problem != "" {
 			c.noteUnknown("a client's file on %s, which could not be read", name)
 		}

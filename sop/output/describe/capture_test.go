@@ -27,7 +27,7 @@ func TestWhetherThereIsAnythingToCapture(t *testing.T) {
 func TestHowFarAMemberIsBehind(t *testing.T) {
 	row := viewtest.Rows(t, func(v view.View) int64 {
 		c, _ := view.CopyOn(v, C)
-		return lagOf(v, c, lastIndexOf(view.OwnClusterID(v), view.HostCopies(v)))
+		return lagOf(v, c, lastIndexOf(v.OwnClusterID(), view.HostCopies(v)))
 	})
 	aheadBy := func(entries uint64) *viewtest.Site {
 		return viewtest.New().With(func(n *viewtest.Node) { n.Look.Index += entries }, A)

@@ -25,7 +25,7 @@ import (
 // never there. The notes report files that exist or were specified but cannot be read. If
 // none can be read, the first is returned.
 func ReadableClient(s *observe.Observer, v view.View, own bool) (files view.ClientFiles, notes []string) {
-	if !view.LayoutOn(v, view.AnyHost).TLS {
+	if !v.LayoutOn(view.AnyHost).TLS {
 		return files, nil
 	}
 	for _, f := range []view.ClientFiles{s.Named, s.InventoryClient(&v.Wanted)} {

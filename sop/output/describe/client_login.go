@@ -24,7 +24,7 @@ type ClientLogin struct {
 // without it being printed: this machine's etcd.pass if own is set, or a private file in
 // the state directory. With save, it writes the latter if neither has the password.
 func LoginFor(s *observe.Observer, v view.View, own, save bool) ClientLogin {
-	on, _ := view.AuthEnabled(v)
+	on, _ := v.AuthEnabled()
 	if !on {
 		return ClientLogin{}
 	}

@@ -23,7 +23,7 @@ func AllCostly() []Costly {
 		{Name: "Ports", IsIn: func(s view.Scope) bool { return s.Ports }, NeedsWholeHost: true},
 		{Name: "PeerLinks", IsIn: func(s view.Scope) bool { return s.Reach }},
 		{Name: "Handshakes", IsIn: func(s view.Scope) bool { return s.Shake }, NeedsWholeHost: true},
-		{Name: "VIPManagerProbes", IsIn: view.ProbesClients},
+		{Name: "VIPManagerProbes", IsIn: view.Scope.ProbesClients},
 		{Name: "ProxyMembers", IsIn: func(s view.Scope) bool { return s.SamplesProxies }},
 		{Name: "Hashes", IsIn: func(s view.Scope) bool { return s.Hash }},
 		{Name: "Trial", IsIn: func(s view.Scope) bool { return s.Try }, NeedsWholeHost: true},
@@ -58,7 +58,7 @@ func Handshakes(s *view.Scope) { s.Shake = true }
 
 // VIPManagerProbes is the members' answers to the request of the vip-manager on the Host, or of
 // those on the other hosts if there is no Host.
-func VIPManagerProbes(s *view.Scope) { *s = view.ProbeVIPManagers(*s) }
+func VIPManagerProbes(s *view.Scope) { *s = s.ProbeVIPManagers() }
 
 // ProxyMembers is the members that answer through each proxy of the clients.
 func ProxyMembers(s *view.Scope) { s.SamplesProxies = true }

@@ -41,7 +41,7 @@ func (p Patroni) Ctl(verb string, args ...string) advice.Command {
 // PatroniOn returns the main instance of the first of some hosts that was inspected.
 func PatroniOn(v view.View, hosts ...string) Patroni {
 	return firstPatroni(v, func(h view.HostView, i clients.PatroniInstance) bool {
-		return slices.Contains(hosts, h.Name) && i.Client == view.PatroniClient(h)
+		return slices.Contains(hosts, h.Name) && i.Client == h.PatroniClient()
 	})
 }
 
@@ -59,7 +59,7 @@ func PatroniWithFile(v view.View, host, file string) Patroni {
 
 func firstPatroni(v view.View, matches func(view.HostView, clients.PatroniInstance) bool) Patroni {
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			if h.Reachable() && matches(h, i) {
 				return Patroni{Host: h.Name, Config: i}
 			}

@@ -15,7 +15,7 @@ import (
 func FillIn(text string, v view.View, host string) string {
 	known := map[string]string{}
 	patroni := address("http://HOST:8008/patroni", func(v view.View, host string) string {
-		return view.PatroniRESTURL(v, view.HostOrZero(v, host), "patroni")
+		return v.PatroniRESTURL(v.HostOrZero(host), "patroni")
 	})
 	for _, value := range []Value{Host(), PeerPort(), DataDir(), Inventory(), Conf(), CA(), Cert(), Key(), patroni} {
 		if word := value.on(v, host); word != "" {

@@ -93,14 +93,14 @@ func Key() Value { return ofLayout(func(l config.Layout) string { return l.Key }
 // ofLayout returns a field of the host's layout. Its placeholder is what Pigsty has there.
 func ofLayout(field func(config.Layout) string) Value {
 	return Computed(field(config.Pigsty()), func(v view.View, host string) string {
-		return field(view.LayoutOn(v, host))
+		return field(v.LayoutOn(host))
 	})
 }
 
 // usuallyEtcd is ofLayout for a field whose usual value is typed as "etcd".
 func usuallyEtcd(field func(config.Layout) string) Value {
 	return Computed("etcd", func(v view.View, host string) string {
-		if own := field(view.LayoutOn(v, host)); own != field(config.Pigsty()) {
+		if own := field(v.LayoutOn(host)); own != field(config.Pigsty()) {
 			return own
 		}
 		return "etcd"

@@ -29,8 +29,8 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 	h, _ := v.Host(name)
 	r := d.clientRecordOn(name)
 	switch file {
-	case view.PatroniClient(h).Path:
-		if bytes.Equal(h.Facts.Files[view.PatroniClient(h).Path].Content, after) {
+	case h.PatroniClient().Path:
+		if bytes.Equal(h.Facts.Files[h.PatroniClient().Path].Content, after) {
 			return nil
 		}
 		if r.Patroni == nil {
@@ -61,11 +61,11 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 		if e.PID != 0 {
 			delete(r.VIPTested, name)
 		}
-	case view.LayoutOn(v, name).Conf:
-		if view.ChangedSinceStart(v, name, file) { // also if etcd does not run
+	case v.LayoutOn(name).Conf:
+		if v.ChangedSinceStart(name, file) { // also if etcd does not run
 			return nil
 		}
-		r.MemberLists = view.MergeFacts(r.MemberLists, map[string]string{name: view.MemberListEntry(v, name, after)})
+		r.MemberLists = view.MergeFacts(r.MemberLists, map[string]string{name: v.MemberListEntry(name, after)})
 	default:
 		return nil
 	}
@@ -75,7 +75,7 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 // RecordLoginEdit is RecordEdit for a new login. The recorded edits of vip-manager's endpoints then no longer
 // explain why its file is newer than its process, so they are dropped.
 func (d Dir) RecordLoginEdit(name, file string, v view.View, after []byte) error {
-	if file != plan.VIPManagerClient(view.HostOrZero(v, name)).Path {
+	if file != plan.VIPManagerClient(v.HostOrZero(name)).Path {
 		return d.RecordEdit(name, file, v, after, false)
 	}
 	return d.UpdateClientRecordOn(name, func(r *view.ClientRecord) { delete(r.VIP, name) })
@@ -90,7 +90,7 @@ func (d Dir) RecordAppliedReloads(v view.View) error {
 		if reload.Applied || reload.Told.IsZero() {
 			continue
 		}
-		if m, err := view.PatroniStatusOn(v, name); err == nil && health.ReloadApplied(v, view.HostOrZero(v, name), m, reload.Told) {
+		if m, err := v.PatroniStatusOn(name); err == nil && health.ReloadApplied(v, v.HostOrZero(name), m, reload.Told) {
 			reload.Applied, changed = true, true
 			r.Patroni[name] = reload
 		}
@@ -136,7 +136,7 @@ func (d Dir) RecordClientHosts(v view.View) error {
 			continue
 		}
 		file := filepath.Join(d.clientHostsDir(), url.PathEscape(h.Name)+".json")
-		if view.IsPigstyPostgres(v, h.Name) || !slices.ContainsFunc(plan.FoundClientFiles(h), func(a plan.Refresh) bool { return plan.UsesCluster(v, a) }) {
+		if v.IsPigstyPostgres(h.Name) || !slices.ContainsFunc(plan.FoundClientFiles(h), func(a plan.Refresh) bool { return plan.UsesCluster(v, a) }) {
 			if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}

@@ -42,7 +42,7 @@ func (d Dir) RecordProgress(v view.View) error {
 		return nil
 	}
 	// A run that began without a quorum has not compared the cluster with the record.
-	if c.Current = true; view.LostHistoryEvidence(v) == "" && copies.Compare(v.Admin.LastSeenCopy, c).Relation == copies.Diverged {
+	if c.Current = true; v.LostHistoryEvidence() == "" && copies.Compare(v.Admin.LastSeenCopy, c).Relation == copies.Diverged {
 		return nil
 	}
 	b, err := json.Marshal(progressRecord{c.Cluster, c.Term, c.Commit, c.Revision})

@@ -52,7 +52,7 @@ func foreignIssuer(v view.View, p view.ClientProbe, memberHost string) *foreignC
 }
 
 func trustFileOf(v view.View, memberHost string) plan.PEMFile {
-	return plan.PEMFile{Host: memberHost, Path: view.LayoutOn(v, memberHost).CA}
+	return plan.PEMFile{Host: memberHost, Path: v.LayoutOn(memberHost).CA}
 }
 
 func adminCAFile(v view.View) string { return v.Admin.PKIDir.CACertPath() }
@@ -73,7 +73,7 @@ func (ca foreignCA) additions(v view.View) (all []advice.Command) {
 	if len(v.Admin.CACert) > 0 && lacks(v.Admin.CACert) {
 		all = append(all, advice.Shell(shell.Sprintf("{ echo; cat %s; } >> %s", ca.copy, adminCAFile(v))))
 	}
-	for _, m := range view.MembersByHost(v) {
+	for _, m := range v.MembersByHost() {
 		file := trustFileOf(v, v.HostOf(m))
 		if content, _ := step.PEMContent(v, file); lacks(content) { // one that cannot be read gets it too
 			all = append(all, appendTo(file, ca.copy))
@@ -128,4 +128,4 @@ func offerTrust(v view.View, all []advice.Finding, repairs map[clientFile]client
 	}
 }
 
-func canIssueCertificates(v view.View) bool { return !v.Admin.External && view.IsOwnCAInUse(v) }
+func canIssueCertificates(v view.View) bool { return !v.Admin.External && v.IsOwnCAInUse() }

@@ -48,7 +48,7 @@ func clientsOf(v view.View) siteClients {
 
 // withFile returns the client that reads a file on a host.
 func (s siteClients) withFile(name, file string) siteClient {
-	c := siteClient{host: view.HostOrZero(s.view, name), results: s.results()[clientFile{name, file}]}
+	c := siteClient{host: s.view.HostOrZero(name), results: s.results()[clientFile{name, file}]}
 	for _, found := range slices.Concat(c.host.FoundClients, startedClients(c.host)) {
 		if found.Path == file && c.Path == "" {
 			c.Client = found
@@ -192,7 +192,7 @@ func (s siteClients) primaryWithoutEtcd(c siteClient) string {
 		if !isOther || r.Config.Prefix != c.row.Config.Prefix {
 			continue
 		}
-		other := siteClient{Client: r.Config.Client, host: view.HostOrZero(s.view, r.Host), row: r}
+		other := siteClient{Client: r.Config.Client, host: s.view.HostOrZero(r.Host), row: r}
 		if other.isPrimary() && (!other.usesEtcd() || r.Key.IsAbsent()) {
 			return r.Host
 		}
@@ -254,7 +254,7 @@ func (s siteClients) explainByUnloadedFile(f *advice.Finding, c siteClient) bool
 
 // mayLackLogin reports whether etcd requires the login in a Patroni's file, and a reload may apply it.
 func (s siteClients) mayLackLogin(c siteClient) bool {
-	isRequired, _ := view.AuthEnabled(s.view)
+	isRequired, _ := s.view.AuthEnabled()
 	sum := sha256.Sum256(c.host.Facts.Files[c.Path].Content)
 	record := s.view.Admin.Clients.Patroni[c.host.Name]
 	wasReloaded := !record.Owed && record.Sum == hex.EncodeToString(sum[:])

@@ -62,7 +62,7 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 			}
 		}
 	}
-	canRun := len(byPrefix) > 0 && view.RootPassword(s.view) != "" && procedure.CanGiveLogins(s.view)
+	canRun := len(byPrefix) > 0 && s.view.RootPassword() != "" && procedure.CanGiveLogins(s.view)
 	mayHaveWrongPassword := func(f *advice.Finding) bool { // enableAuth changes no password that is in use
 		return stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin && s.withFile(f.Host, f.Client.File).login().isInFile
 	}
@@ -150,5 +150,5 @@ func disableAuthChoice(v view.View, condition string) advice.Choice {
 
 // setUpEtcdctl gives etcdctl the endpoints, a certificate and root's login.
 func setUpEtcdctl(v view.View) advice.Command {
-	return advice.Shell(`eval "$(` + plan.FormatCommand(view.CallerOf(v), v, advice.Run(advice.TargetClientEnv)) + `)"`)
+	return advice.Shell(`eval "$(` + plan.FormatCommand(v.Caller(), v, advice.Run(advice.TargetClientEnv)) + `)"`)
 }

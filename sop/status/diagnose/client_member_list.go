@@ -46,8 +46,8 @@ func (r clientResults) failsOnlyAtStart(v view.View) bool {
 	if len(reasons) != 1 || reasons[0].Stage != probe.StageMemberList {
 		return false
 	}
-	h := view.HostOrZero(v, reasons[0].Host)
-	for _, i := range view.PatroniInstances(h) {
+	h := v.HostOrZero(reasons[0].Host)
+	for _, i := range h.PatroniInstances() {
 		if report, err := view.InstanceStatus(v, h, i); i.Path == reasons[0].File {
 			return err == nil && report.LogsIn() && confirmsAccess(h, report)
 		}

@@ -13,10 +13,10 @@ import (
 // withFailedProxies adds the failed requests of the Patronis that have used this etcd through a proxy. Such a
 // request does not show which cluster the proxy is for, but Patroni's keys do.
 func withFailedProxies(v view.View) view.View {
-	all := slices.Clone(view.ClientProbes(v))
+	all := slices.Clone(v.ClientProbes())
 	for _, r := range census.Instances(v) {
-		h := view.HostOrZero(v, r.Host)
-		routes := view.RoutesOf(h, r.Config.Path)
+		h := v.HostOrZero(r.Host)
+		routes := h.RoutesOf(r.Config.Path)
 		mayWork := func(route view.Route) bool {
 			hasFailed := route.Outcome == probe.Rejected || route.Outcome == probe.Unreachable
 			return !hasFailed || route.Origin.Cluster != 0 || route.LeadsHere
@@ -48,7 +48,7 @@ func (s siteClients) adviseProxy(f *advice.Finding, p view.ClientProbe) {
 // worksThroughUncheckedProxy reports whether a Patroni shows by itself that its endpoints lead to this etcd,
 // although no request could be made with them.
 func (c siteClient) worksThroughUncheckedProxy() bool {
-	routes := view.RoutesOf(c.host, c.Path)
+	routes := c.host.RoutesOf(c.Path)
 	wasChecked := func(r view.Route) bool { return r.Outcome != probe.NotChecked }
 	changed, _ := c.changedFile()
 	usesItsFile := changed == "" && c.row.Config.Etcd.UseProxies

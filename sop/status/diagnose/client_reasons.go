@@ -60,7 +60,7 @@ func (s siteClients) explainRejection(f *advice.Finding, reasons clientResults) 
 	}
 	f.Cause = advice.KnownCause(strings.Join(causes, " "))
 	r.repair.needsOpenConnections = first.KeyDenied
-	isInUse := view.RunsClient(r.client.host, r.client.Client) || !first.Idle
+	isInUse := r.client.host.RunsClient(r.client.Client) || !first.Idle
 	awaitsMembers := r.repair.untrustedCA != nil && !canIssueCertificates(s.view)
 	if r.repair.needsRestart && isInUse && !awaitsMembers {
 		s.restartOf(r.client).follow(f)
@@ -95,11 +95,11 @@ func (s siteClients) restartMustWait(c siteClient) bool {
 	if slices.ContainsFunc(reasons[1:], followsHandshake) {
 		return true
 	}
-	if c.Kind != clients.VIPManager || !view.RunsClient(c.host, c.Client) || isAboutLogin(reasons[0]) {
+	if c.Kind != clients.VIPManager || !c.host.RunsClient(c.Client) || isAboutLogin(reasons[0]) {
 		return false
 	}
 	changed, _ := c.changedFile()
-	holdsVIP := view.HasAddress(s.view, c.host.Name, step.VIPOf(s.view, c.host.Name))
+	holdsVIP := s.view.HasAddress(c.host.Name, step.VIPOf(s.view, c.host.Name))
 	return holdsVIP || changed != ""
 }
 
@@ -123,7 +123,7 @@ func (c siteClient) unloadedTLSFile() probe.TLSFiles {
 func unloadedTLSFiles(v view.View, failures []advice.Finding) (all []advice.Finding) {
 	site := sync.OnceValue(func() siteClients { return clientsOf(v) })
 	for _, r := range probesByClient(v) {
-		h := view.HostOrZero(v, r[0].Host)
+		h := v.HostOrZero(r[0].Host)
 		c := siteClient{Client: plan.ClientReading(h, r[0].File), host: h, results: r}
 		file := c.unloadedTLSFile().Newest
 		if file == "" || len(r.with(probe.Accepted)) < len(r) {

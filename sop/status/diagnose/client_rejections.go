@@ -143,14 +143,14 @@ func (r rejection) adviseTrust() (cause string) {
 		f.Advise(advice.Do(advice.Run(advice.TargetRotateCerts)).OnlyIf("you have supplied such certificates for the members"))
 		return "it does not have the name of the proxy"
 	case view.HostFailedWith(p.Reason, view.FailedWrongName) && usesOtherName:
-		r.adviseEdit("%s on %s is not valid for %s. Put %s into %s", view.LayoutOn(v, p.MemberHost).Cert, p.MemberHost,
+		r.adviseEdit("%s on %s is not valid for %s. Put %s into %s", v.LayoutOn(p.MemberHost).Cert, p.MemberHost,
 			view.HostOfURL(p.Endpoint), view.WithoutScheme(v.ClientURL(p.MemberHost)), r.names().Endpoints)
 		return "it does not have the name that the client uses"
 	case mayBeUntrusted && p.CA != "" && p.ByPatronictl && missingIssuer != "":
 		f.Instruct(caFile + " needs the whole chain up to the root CA. Add the certificate of " + missingIssuer +
 			", which files/pki does not have either.")
 		r.replaceTLSFile(editFile(p.Host, p.CA))
-	case view.HostFailedWith(p.Reason, view.FailedUntrusted) && p.CA != "" && view.IsOwnCAInUse(v):
+	case view.HostFailedWith(p.Reason, view.FailedUntrusted) && p.CA != "" && v.IsOwnCAInUse():
 		f.Instruct(caFile + " needs the members' CA, with its root.")
 		add := appendTo(plan.PEMFile{Host: p.Host, Path: p.CA}, adminCAFile(v))
 		r.repair.addsMembersCA = []advice.Command{add}
@@ -163,7 +163,7 @@ func (r rejection) adviseTrust() (cause string) {
 	default:
 		f.Instruct(fmt.Sprintf("Check that %s has the CA of the members with its root, and that the clocks are right.", caFile))
 		f.Recommend(advice.Run(advice.TargetRotateCerts))
-		f.Advise(f.Remedy().OnlyIf("the fault is in " + view.LayoutOn(v, r.memberHost()).Cert + " on the members"))
+		f.Advise(f.Remedy().OnlyIf("the fault is in " + v.LayoutOn(r.memberHost()).Cert + " on the members"))
 	}
 	return "the client does not accept it"
 }

@@ -84,8 +84,8 @@ func isDueToOldKeys(p pair) bool {
 	if !isListed || !p.effect.isIn(p.view, pg.Cluster) || !slices.Contains(symptoms, p.effect.Rule.ID) {
 		return false
 	}
-	prefix := view.ManagedPatroni(view.HostOrZero(p.view, p.cause.Host)).Prefix
-	return slices.ContainsFunc(view.PatroniScopes(p.view), func(scope view.PatroniScope) bool {
+	prefix := p.view.HostOrZero(p.cause.Host).ManagedPatroni().Prefix
+	return slices.ContainsFunc(p.view.PatroniScopes, func(scope view.PatroniScope) bool {
 		return scope.Prefix == prefix && isDatabaseGone(scope)
 	})
 }

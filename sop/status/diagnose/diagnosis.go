@@ -50,7 +50,7 @@ func ApplyRules(v view.View) []Diagnosed {
 
 // detectAll returns what the rules find, and then the failures that none of them accounts for.
 func detectAll(v view.View) (all []Diagnosed) {
-	undiagnosed := view.MemberStates(v)
+	undiagnosed := v.MemberStates()
 	for _, r := range Rules() {
 		if r.detect != nil {
 			all = append(all, r.complete(v, r.detect(v))...)

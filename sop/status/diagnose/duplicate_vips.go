@@ -53,7 +53,7 @@ func duplicateVIPs(v view.View) (all []advice.Finding) {
 func releaseVIPExceptOn(v view.View, vip step.DuplicateVIP, keeper string) (commands []advice.Command) {
 	for _, name := range vip.Hosts {
 		if name != keeper {
-			commands = append(commands, advice.RunOnHost(name, releaseVIP(v, view.HostOrZero(v, name), vip.IP)))
+			commands = append(commands, advice.RunOnHost(name, releaseVIP(v, v.HostOrZero(name), vip.IP)))
 		}
 	}
 	return commands
@@ -65,7 +65,7 @@ func releaseVIP(v view.View, h view.HostView, ip string) string {
 	c := plan.VIPManagerClient(h)
 	remove := shell.Join("ip", "address", "flush", "to", ip)
 	switch {
-	case !view.RunsClient(h, c):
+	case !h.RunsClient(c):
 		return remove
 	case c.Unit == "":
 		return fmt.Sprintf("kill %d && %s", c.PID, remove)

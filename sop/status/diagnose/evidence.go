@@ -21,8 +21,8 @@ func withEvidence(evidence func(view.View, advice.Finding) []advice.Note, rules 
 
 // memberEvidence is about the member on a finding's host, or about all members if it has none.
 func memberEvidence(v view.View, f advice.Finding) (seen []advice.Note) {
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return f.Host == "" || s.Host == f.Host }) {
-		if view.HasLeftPeerAddress(v, s.Host) && health.TooManyMoved(v) { // the message has its addresses
+	for _, s := range v.MemberStatesWhere(func(s view.MemberState) bool { return f.Host == "" || s.Host == f.Host }) {
+		if v.HasLeftPeerAddress(s.Host) && health.TooManyMoved(v) { // the message has its addresses
 			continue
 		}
 		seen = append(seen, health.Evidence(v, s)...)
@@ -125,7 +125,7 @@ func failsAlike(a, b health.FailedConnection) bool {
 // explainClientConnection explains why the admin host cannot connect to a member that runs.
 func explainClientConnection(f *advice.Finding, v view.View, s view.MemberState) {
 	explainConnection(f, health.FailedConnection{From: "the admin host", To: v.ClientURL(s.Host), Problem: s.Report.Problem}, "client")
-	if !view.FailedWith(s.Report, view.FailedTLS, view.FailedHandshake) {
+	if !s.Report.FailedWith(view.FailedTLS, view.FailedHandshake) {
 		f.Add("With -tunnel, etcdrill connects through SSH.")
 		f.Recommend(advice.Status().With(advice.FlagTunnel))
 	}

@@ -62,13 +62,13 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 			"connect: No route to host": "The cause is not known: a firewall rejects connections to a peer port, or its address has no route.",
 			"Name or service not known": "A host name cannot be resolved.",
 		} {
-			view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem
+			v.HostOrZero(fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem
 			d = diagnosesByID(v)[health.QuorumLost]
 			require.Equal(g.T, cause, d.Cause)
 			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, d.Evidence)
 		}
 
-		dials := view.HostOrZero(v, fake.Hosts[0]).Facts.Dials
+		dials := v.HostOrZero(fake.Hosts[0]).Facts.Dials
 		dials[fake.Hosts[1]+":2380"], dials[fake.Hosts[2]+":2380"] = "timed out", "no route to host"
 		require.Contains(g.T, diagnosesByID(v)[health.QuorumLost].Cause, "a firewall rejects")
 	})
@@ -217,7 +217,7 @@ func TestRecordedClusterThatAnswersNeedsNoRoot(t *testing.T) {
 		g.UpWith()
 		v := g.Examine()
 		for i, l := range v.Looks {
-			clear(view.HostOrZero(v, l.Host).Facts.Dirs)
+			clear(v.HostOrZero(l.Host).Facts.Dirs)
 			if v.Looks[i].Revision = 1; l.Host != fake.Hosts[0] {
 				v.Looks[i].ClusterID++
 			}

@@ -31,7 +31,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	v.Examined = true
 	first := v
 	slow := s.SlowHosts(ctx, v)
-	if len(slow) > 0 || v.Exists() && (!v.Linear || view.CheckLeaderAgreed(v) != nil || len(view.SuspectLinks(v)) > 0 || guard.SameMemberList().Holds(v) != nil) {
+	if len(slow) > 0 || v.Exists() && (!v.Linear || view.CheckLeaderAgreed(v) != nil || len(v.SuspectLinks()) > 0 || guard.SameMemberList().Holds(v) != nil) {
 		if err := wait.Sleep(ctx, observe.ProgressGap); err != nil {
 			return v, err
 		}
@@ -43,7 +43,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 		}
 		v = view.WithCostlyFields(again, v)
 		v.Examined = true
-		if v.SlowHosts = slow; !view.AllMembersServe(v) {
+		if v.SlowHosts = slow; !v.AllMembersServe() {
 			v.SlowHosts = append(slow, s.SlowHosts(ctx, v)...)
 		} else if s.Now().Sub(again.Taken) < s.Deadlines[plan.Looking] { // one late answer is not a failure
 			v.SlowHosts = slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second })
@@ -56,7 +56,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 		holder, running = s.RemoteRun(ctx)
 	}
 	v = s.ReadPatroniVersions(ctx, Investigate(ctx, s, v))
-	v = s.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}))
+	v = s.ProbeClients(ctx, v, view.Scope{}.ProbeClients())
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
 	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
 	v.OldMembers = s.FindOldMembers(ctx, first)
@@ -73,7 +73,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 // withPausedScopes adds the scopes that a recovery has left paused, those in which a primary has to be
 // chosen, and the data of their instances.
 func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (view.View, error) {
-	if len(v.Wanted.Postgres) == 0 && view.LastSeed(v.Admin) == nil {
+	if len(v.Wanted.Postgres) == 0 && v.Admin.LastSeed == nil {
 		return v, nil
 	}
 	v = observe.AddPausedScopes(ctx, s, v)
@@ -93,7 +93,7 @@ func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (vi
 	v.Hosts = slices.Clone(v.Hosts)
 	for at, h := range v.Hosts {
 		if _, isListed := v.Wanted.PostgresOn(h.Name); isListed {
-			v.Hosts[at] = view.HostOrZero(hosts, h.Name)
+			v.Hosts[at] = hosts.HostOrZero(h.Name)
 		}
 	}
 	return v, nil
@@ -108,16 +108,16 @@ func Investigate(ctx context.Context, s *observe.Observer, v view.View) view.Vie
 		v.Admin.DepartingHosts = s.StateDir().History().DepartingHosts()
 	}
 	var troubled []service.Service
-	for _, state := range view.MemberStatesWhere(v, health.IsTroubled) {
+	for _, state := range v.MemberStatesWhere(health.IsTroubled) {
 		troubled = append(troubled, health.MemberService(v, state))
 	}
 	if !v.Exists() {
 		v.Admin.StoppedCluster = s.StateDir().History().LastChangeBy(string(advice.TargetStopCluster))
 	}
-	if len(troubled) > 0 || !view.AllMembersServe(v) {
+	if len(troubled) > 0 || !v.AllMembersServe() {
 		v.Admin.FailedRun = s.StateDir().History().LastFailure()
 	}
-	for _, state := range view.MemberStates(v) {
+	for _, state := range v.MemberStates() {
 		if !health.IsTroubled(state) && health.HasJustStarted(v, state) {
 			troubled = append(troubled, health.MemberService(v, state))
 		}
@@ -125,7 +125,7 @@ func Investigate(ctx context.Context, s *observe.Observer, v view.View) view.Vie
 	v = s.ReadServices(ctx, s.InvestigateHosts(ctx, v), troubled)
 	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, v)))
 	var lost []string // the remedies set their data aside
-	for _, state := range view.MemberStatesWhere(v, view.MemberState.HasLostData) {
+	for _, state := range v.MemberStatesWhere(view.MemberState.HasLostData) {
 		lost = append(lost, state.Host)
 	}
 	return s.CheckRestarts(ctx, s.CheckWrites(ctx, v, lost), nil)

@@ -25,7 +25,7 @@ type postgresCluster struct {
 func (s siteClients) postgresCluster(p health.PostgresView) (pg postgresCluster) {
 	pg.site = s
 	for _, name := range slices.Backward(p.Hosts) { // the usual primary is the last
-		c := s.withFile(name, view.PatroniClient(view.HostOrZero(s.view, name)).Path)
+		c := s.withFile(name, s.view.HostOrZero(name).PatroniClient().Path)
 		c.host.Name = name
 		switch {
 		case c.isPrimary():

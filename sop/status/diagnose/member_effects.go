@@ -34,7 +34,7 @@ func (p pair) effectOfMember() string {
 	switch {
 	case p.clientHasOwnFault(c):
 		return ""
-	case view.NeverServed(member.Member) && hasFirstClusterVersion(v) && c.waitsForGateway():
+	case member.Member.NeverServed() && hasFirstClusterVersion(v) && c.waitsForGateway():
 		return "the cluster's version stays 3.0 until all first members have started, " +
 			"so Patroni asks for /v3alpha, which no member serves"
 	case member.Host == c.host.Name && isCutOffWith(v, member, c):
@@ -79,7 +79,7 @@ func isCutOffWith(v view.View, member view.MemberState, c siteClient) bool {
 func dependsOn(v view.View, c siteClient, member view.MemberState) bool {
 	endpoints := plan.ClientEndpoints(c.host, c.Client)
 	isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, c.host.Name, m) }
-	canBeUsed := func(m view.Member) bool { return isListed(m) && view.CountsForQuorum(v, m) }
+	canBeUsed := func(m view.Member) bool { return isListed(m) && v.CountsForQuorum(m) }
 	hasDiscoveredOthers := c.row.Answer.IsPresent() && !c.row.Config.Etcd.UseProxies
 	return isListed(member.Member) && !hasDiscoveredOthers && !slices.ContainsFunc(v.Voters(), canBeUsed)
 }
@@ -87,5 +87,5 @@ func dependsOn(v view.View, c siteClient, member view.MemberState) bool {
 // isCutOff reports whether the member on a host has no leader, because its connections to its peers fail.
 func isCutOff(v view.View, name string) bool {
 	m, _ := v.At(name)
-	return view.IsPartitioned(v, m) && len(health.FailedPeerConnections(v, name)) > 0
+	return v.IsPartitioned(m) && len(health.FailedPeerConnections(v, name)) > 0
 }

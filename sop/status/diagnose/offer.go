@@ -102,7 +102,7 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 	if failed.Procedure == "" || f.Condition() != "" {
 		return
 	}
-	exiting := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	exiting := v.MemberStatesWhere(func(s view.MemberState) bool {
 		return failed.EndedWith(s.Crash.Line)
 	})
 	isRepeated := func(c advice.Command) bool {
@@ -130,7 +130,7 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 }
 
 func settingsNeedRoot(v view.View, name string) bool {
-	return name != "" && plan.IsHiddenError(view.CheckReadableOn(v, name, view.LayoutOn(v, name).Conf))
+	return name != "" && plan.IsHiddenError(view.CheckReadableOn(v, name, v.LayoutOn(name).Conf))
 }
 
 // isRepair reports whether a command is a call that does more than diagnose again.

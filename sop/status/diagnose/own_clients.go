@@ -19,7 +19,7 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 		isFailing[clientFile{c.Host, c.client.Path}] = hasProcess && c.trouble != "" && c.trouble != notStreaming
 	}
 	var first, others []view.ClientProbe
-	for _, p := range view.ClientProbes(v) {
+	for _, p := range v.ClientProbes() {
 		switch {
 		case !isFailing[fileOf(p)] || !observe.MayRepeatWithPatronictl(v, p):
 		case len(first) > 0 && fileOf(first[len(first)-1]) == fileOf(p):
@@ -36,7 +36,7 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 	})
 	results = append(results, s.RepeatWithPatronictl(ctx, v, others)...)
 
-	all := slices.Clone(view.ClientProbes(v))
+	all := slices.Clone(v.ClientProbes())
 	for _, own := range results {
 		if own.Outcome != probe.Accepted && showsNoCause(own) {
 			continue
@@ -51,7 +51,7 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 // withLoggedRejections believes a Patroni that logs a failed verification, if its own client could not be tried.
 // OpenSSL is stricter than the probe. A Patroni whose file has changed may use another CA file than the probe.
 func withLoggedRejections(v view.View) view.View {
-	all := slices.Clone(view.ClientProbes(v))
+	all := slices.Clone(v.ClientProbes())
 	for _, t := range troubledClients(v, v.Hosts...) {
 		reason := t.loggedVerifyFailure()
 		if reason == "" {

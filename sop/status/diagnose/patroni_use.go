@@ -26,15 +26,15 @@ func EtcdUses(v view.View) map[string]EtcdUse {
 	isDown, results := etcdIsDown(v), accessByFile(v)
 	uses := map[string]EtcdUse{}
 	for _, r := range census.Instances(v) {
-		h, access := view.HostOrZero(v, r.Host), results[clientFile{r.Host, r.Config.Path}]
+		h, access := v.HostOrZero(r.Host), results[clientFile{r.Host, r.Config.Path}]
 		// Before a restore onto other hosts, the inventory no longer has the members that Patroni lists.
 		mayBeStranded := isDown && r.ListsUnknownMembers() && reportedLoss(h, r.Status, access) != ""
 		switch {
-		case r.Config.Client != view.PatroniClient(h):
+		case r.Config.Client != h.PatroniClient():
 		case !r.MayUseCluster() && !mayBeStranded:
 		case !r.Answer.IsPresent():
 			uses[r.Host] = UseUnanswered
-		case access != accessFails && reportedLoss(h, r.Status, access) != "" && view.LoopHangs(v, h, r.Config):
+		case access != accessFails && reportedLoss(h, r.Status, access) != "" && v.LoopHangs(h, r.Config):
 			uses[r.Host] = UseLoopHangs
 		case isDown || access == accessFails || reportedLoss(h, r.Status, access) != "":
 			uses[r.Host] = UseLost

@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // initializeScope writes the keys of Patroni that outlast an outage.
@@ -164,7 +163,7 @@ func TestTurningAuthenticationOffRestartsNoPatroniInVain(t *testing.T) {
 func TestClusterWithAPrimaryNeedsNoPause(t *testing.T) {
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		c.World.Machines[fake.PgHosts[1]].Patroni.Silent = true
-		_, wereRead := view.LiveScopes(c.Examine())
+		_, wereRead := c.Examine().LiveScopes()
 		require.False(t, wereRead, "they are read with the WAL")
 		c.enableAuthByHand()
 		_, text := c.checkedReport()

@@ -76,7 +76,7 @@ func setAsideNotes(v view.View) (all []advice.Note) {
 		for _, a := range view.OldCopiesOn(v, h.Name) {
 			switch {
 			case slices.Contains(view.DataDirs(v.Spec(h.Name)), path.Dir(a.Path)):
-			case view.RolloutOn(v, h.Name).IsEarlierData(a.Path):
+			case v.RolloutOn(h.Name).IsEarlierData(a.Path):
 				all = append(all, describe(h.Name, a))
 			default:
 				all = append(all, advice.NoteOn(h.Name, "old copy on %s, which the member does not need: %s, %s",

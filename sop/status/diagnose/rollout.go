@@ -42,7 +42,7 @@ func rolloutHasBegun(v view.View) bool {
 	return slices.ContainsFunc(comparableMembers(v), func(m plan.MemberConfig) bool {
 		wanted, _ := plan.WantedSettings(v, m.Host)
 		isWritten := len(wanted) > 0 && len(plan.SettingChanges(m.Values, wanted)) == 0
-		hasRecord := view.RolloutOn(v, m.Host).Member != 0
+		hasRecord := v.RolloutOn(m.Host).Member != 0
 		return hasRecord || (isWritten && view.HasUnloadedSettings(v, m.Host))
 	})
 }

@@ -48,8 +48,8 @@ func accessRules() []Rule {
 
 func clientCertificateUnusable(v view.View) []advice.Finding {
 	all := observe.ClientCertificateUnusable(v)
-	rejecting := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return view.FailedWith(s.Report, view.FailedClientRejected)
+	rejecting := v.MemberStatesWhere(func(s view.MemberState) bool {
+		return s.Report.FailedWith(view.FailedClientRejected)
 	})
 	for i := range all {
 		explainByClocks(&all[i], v, rejecting...)
@@ -74,7 +74,7 @@ func explainByClocks(f *advice.Finding, v view.View, rejecting ...view.MemberSta
 }
 
 func credentialsMissing(v view.View) []advice.Finding {
-	l := view.FirstAuthRejection(v)
+	l := v.FirstAuthRejection()
 	if l == nil || v.Admin.User != "" {
 		return nil
 	}
@@ -94,7 +94,7 @@ func credentialsMissing(v view.View) []advice.Finding {
 
 // passwordFilesOutdated compares the hosts' files with the password that the members have accepted.
 func passwordFilesOutdated(v view.View) []advice.Finding {
-	if on, _ := view.AuthEnabled(v); !on || !v.Linear || v.Admin.User != view.RootName || view.FirstAuthRejection(v) != nil {
+	if on, _ := v.AuthEnabled(); !on || !v.Linear || v.Admin.User != view.RootName || v.FirstAuthRejection() != nil {
 		return nil
 	}
 	hosts := step.HostsWithOtherPassword(v, plan.ClientEnvHosts(v))
@@ -104,7 +104,7 @@ func passwordFilesOutdated(v view.View) []advice.Finding {
 	f := advice.Finding{Message: config.PassPath + " on " + strings.Join(hosts, ", ") + " does not have root's password",
 		Advice: advice.Steps{advice.Do(advice.Run(advice.TargetClientEnv).With(advice.FlagInstall))}}
 	if !slices.ContainsFunc(hosts, func(h string) bool {
-		env, _ := config.ParseClientEnv(view.HostOrZero(v, h).Facts.Files[config.EnvPath].Content) // if not, it names no file
+		env, _ := config.ParseClientEnv(v.HostOrZero(h).Facts.Files[config.EnvPath].Content) // if not, it names no file
 		return env.UserFile == config.PassPath
 	}) {
 		f.Severity = advice.SeverityInfo
@@ -113,7 +113,7 @@ func passwordFilesOutdated(v view.View) []advice.Finding {
 }
 
 func credentialsRejected(v view.View) []advice.Finding {
-	l := view.FirstAuthRejection(v)
+	l := v.FirstAuthRejection()
 	if l == nil || v.Admin.User == "" {
 		return nil
 	}
@@ -127,12 +127,12 @@ func caMismatch(v view.View) []advice.Finding {
 	if r := predict.FirstRefusal(v, []plan.Safeguard{guard.SameCA()}, nil); problem == "" && r != nil && v.Exists() {
 		problem = r.Found
 	}
-	if problem == "" || view.IsOwnCAInUse(v) {
+	if problem == "" || v.IsOwnCAInUse() {
 		return nil
 	}
 	f := advice.Finding{Message: "the cluster's CA is not in files/pki: " + problem,
 		Advice: advice.Steps{advice.Say("Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates.")}}
-	if view.AllMembersServe(v) { // only procedures that issue certificates need that CA
+	if v.AllMembersServe() { // only procedures that issue certificates need that CA
 		f.Severity = advice.SeverityInfo
 	}
 	return observe.WithCredentialSources(v, f)
@@ -140,7 +140,7 @@ func caMismatch(v view.View) []advice.Finding {
 
 func clusterChanged(v view.View) []advice.Finding {
 	r := predict.FirstRefusal(v, []plan.Safeguard{guard.ClusterIDAsRecorded()}, nil)
-	if r == nil || health.HasSplitBrain(v) || view.LostHistoryEvidence(v) != "" {
+	if r == nil || health.HasSplitBrain(v) || v.LostHistoryEvidence() != "" {
 		return nil
 	}
 	record := filepath.Join(filepath.Dir(v.Inventory.Path), ".etcdrill", "cluster-id."+v.Wanted.Name)
@@ -155,7 +155,7 @@ func clusterChanged(v view.View) []advice.Finding {
 
 // unreachableBecause is the reason why a host cannot be reached over SSH, with the commands that it advises.
 func unreachableBecause(v view.View, name string) string {
-	lines := textfmt.Lines(cmp.Or(view.HostOrZero(v, name).Problem, "it is not in the inventory"))
+	lines := textfmt.Lines(cmp.Or(v.HostOrZero(name).Problem, "it is not in the inventory"))
 	reason := lines[0]
 	for _, line := range lines[1:] {
 		if textfmt.IsCommandLine(line) {

@@ -49,7 +49,7 @@ func failedInstanceRule() Rule {
 func instancesWhere(v view.View, holds func(activity.State) bool) (all []recovery.Instance) {
 	for _, r := range census.Instances(v) {
 		if mayUseThisEtcd(r) && holds(r.State) {
-			all = append(all, recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config))
+			all = append(all, recovery.ReadInstance(v, v.HostOrZero(r.Host), r.Config))
 		}
 	}
 	return all
@@ -65,7 +65,7 @@ func isWatched(v view.View, i recovery.Instance) bool {
 }
 
 func processesOf(v view.View, i recovery.Instance) activity.Processes {
-	return view.InstanceSources(v, view.HostOrZero(v, i.Host), i.Config).Processes
+	return view.InstanceSources(v, v.HostOrZero(i.Host), i.Config).Processes
 }
 
 func hasLeadingSibling(v view.View, i recovery.Instance) bool {

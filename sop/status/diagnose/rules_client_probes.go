@@ -59,7 +59,7 @@ type clientResults []view.ClientProbe
 // probesByClient groups the probes. If a Patroni's file cannot be read, it may not use the member that
 // its host cannot connect to. That failure counts only if Patroni reports a problem too.
 func probesByClient(v view.View) (all []clientResults) {
-	for _, p := range view.ClientProbes(v) {
+	for _, p := range v.ClientProbes() {
 		if p.Outcome == probe.NotChecked && p.Link == probe.LinkFails && isMainPatroni(v, p) && reportsTrouble(v, p.Host) {
 			p.Outcome = probe.Unreachable
 		}
@@ -73,13 +73,13 @@ func probesByClient(v view.View) (all []clientResults) {
 
 // isMainPatroni reports whether a probe is of the Patroni whose state its host reports.
 func isMainPatroni(v view.View, p view.ClientProbe) bool {
-	return p.File == view.PatroniClient(view.HostOrZero(v, p.Host)).Path
+	return p.File == v.HostOrZero(p.Host).PatroniClient().Path
 }
 
 // reportsTrouble reports whether the Patroni on a host shows any sign of having lost etcd.
 func reportsTrouble(v view.View, name string) bool {
-	m, err := view.PatroniStatusOn(v, name)
-	return err == nil && (m.Failsafe || m.Unlocked || !m.Fresh(view.HostOrZero(v, name).Facts.Clock, step.MaxPatroniSilence))
+	m, err := v.PatroniStatusOn(name)
+	return err == nil && (m.Failsafe || m.Unlocked || !m.Fresh(v.HostOrZero(name).Facts.Clock, step.MaxPatroniSilence))
 }
 
 func (r clientResults) with(outcome probe.Outcome) clientResults {
@@ -250,13 +250,13 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 	}
 	site, results := clientsOf(v), accessByFile(v)
 	for _, r := range site.rows {
-		h, access := view.HostOrZero(v, r.Host), results[clientFile{r.Host, r.Config.Path}]
+		h, access := v.HostOrZero(r.Host), results[clientFile{r.Host, r.Config.Path}]
 		if !r.Answer.IsPresent() || access == accessFails { // other rules report those
 			continue
 		}
 		switch loss := reportedLoss(h, r.Status, access); {
 		case loss == "" || !r.MayUseCluster():
-		case view.LoopHangs(v, h, r.Config):
+		case v.LoopHangs(h, r.Config):
 			all = append(all, site.hungLoopFinding(site.withFile(r.Host, r.Config.Path), loss))
 		default:
 			all = append(all, site.lossFinding(v, site.withFile(r.Host, r.Config.Path), loss, access))
@@ -267,7 +267,7 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 
 // patroniName names an instance in a message, with its file if its host has several.
 func patroniName(c siteClient) string {
-	if c.Client != view.PatroniClient(c.host) {
+	if c.Client != c.host.PatroniClient() {
 		return "Patroni on " + c.host.Name + " (" + c.Path + ")"
 	}
 	return "Patroni on " + c.host.Name
@@ -300,7 +300,7 @@ func (s siteClients) lossFinding(v view.View, c siteClient, loss string, access 
 	}
 	f.Message += ", although a new connection with its settings works"
 	if !s.explainByUnloadedFile(&f, c) {
-		if on, known := view.AuthEnabled(v); known && !on {
+		if on, known := v.AuthEnabled(); known && !on {
 			f.Add("The process may hold old settings, or its loop may be blocked.")
 		} else {
 			f.Add("The process may hold old settings, or a token of the cluster from before a restore.")

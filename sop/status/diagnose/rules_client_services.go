@@ -46,7 +46,7 @@ func troubledClients(v view.View, hosts ...view.HostView) (all []troubledClient)
 	for _, h := range hosts {
 		for _, c := range startedClients(h) {
 			t, mayUseCluster := checkClient(v, h, c)
-			hasFailedProbe := slices.ContainsFunc(view.ClientProbes(v), func(p view.ClientProbe) bool {
+			hasFailedProbe := slices.ContainsFunc(v.ClientProbes(), func(p view.ClientProbe) bool {
 				return p.Host == h.Name && p.File == c.Path && (p.Outcome == probe.Rejected || p.Outcome == probe.Unreachable)
 			})
 			isIdle := t.isDisabled && !t.Runs() && !t.HasExited()
@@ -91,7 +91,7 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		pg, _ := v.Wanted.PostgresOn(h.Name)
 		access, isAssumed := observe.ClientAccess(v, h, c)
 		mayUseCluster = isAssumed || len(access.Endpoints) == 0 || census.NamesCluster(v, h.Name, access.Endpoints) ||
-			view.IsBehindProxy(h, c.Path)
+			h.IsBehindProxy(c.Path)
 		t.wrongSetting = census.TriggerDifference(v, h, c)
 		if t.wrongSetting != "" || (c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil) {
 			t.trouble = "may not keep the VIP on the leader"
@@ -128,14 +128,14 @@ func wasEditedByHand(v view.View, h view.HostView) bool {
 func invalidVIPFile(h view.HostView, c clients.Client) string {
 	file := h.Facts.Files[c.Path]
 	_, err := config.ParseVIPManager(file.Content)
-	if err == nil || !file.Exists || file.Problem != "" || view.RunsClient(h, c) {
+	if err == nil || !file.Exists || file.Problem != "" || h.RunsClient(c) {
 		return ""
 	}
 	return servicelog.Mask(c.Path+" on "+h.Name+": "+err.Error(), servicelog.SecretsIn(string(file.Content))...)
 }
 
 func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (trouble string, proof servicelog.Level) {
-	state := view.InstanceState(v, h, i)
+	state := v.InstanceState(h, i)
 	// A start or a copy that fails again and again looks like one that has just begun, apart from the errors in the log.
 	mayFailRepeatedly := state.Activity == activity.WithoutData || state.Activity == activity.TakingBaseBackup
 	isAtWork := isUnderWay(state) && state.Activity != activity.Stopped && state.Lasted > 0
@@ -161,7 +161,7 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 
 // troubledClientsOf returns a finding's client, or all those on its host if it names none.
 func troubledClientsOf(v view.View, f advice.Finding) []troubledClient {
-	return slices.DeleteFunc(troubledClients(v, view.HostOrZero(v, f.Host)), func(c troubledClient) bool {
+	return slices.DeleteFunc(troubledClients(v, v.HostOrZero(f.Host)), func(c troubledClient) bool {
 		return f.Client.File != "" && f.Client.File != c.client.Path
 	})
 }

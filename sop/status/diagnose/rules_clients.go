@@ -80,7 +80,7 @@ func listsWithoutMember(v view.View) []advice.Finding {
 		all = append(all, f)
 	}
 	for _, r := range census.MembersWhere(v, census.Member.IsConsistent) {
-		file := view.HostOrZero(v, r.Host).Facts.Files[config.EnvPath]
+		file := v.HostOrZero(r.Host).Facts.Files[config.EnvPath]
 		env, _ := config.ParseClientEnv(file.Content) // one that cannot be read lists nothing
 		isOfOtherMember := plan.LeavesLoginFiles(v, r.Host)
 		if len(env.Endpoints) == 0 || isOfOtherMember || census.NamesCluster(v, r.Host, env.Endpoints) {
@@ -102,7 +102,7 @@ func listsWithoutMember(v view.View) []advice.Finding {
 func vipsMisplaced(v view.View) []advice.Finding {
 	all := findingsOfNotes(step.VIPManagerProblems, "Check the state and the log of vip-manager's unit on that host.")(v)
 	for i, f := range all {
-		h := view.HostOrZero(v, f.Parts[0].Host)
+		h := v.HostOrZero(f.Parts[0].Host)
 		if c := (siteClient{Client: plan.VIPManagerClient(h), host: h}); c.Unit != "" {
 			all[i].Advise(advice.Do(c.systemctl("restart")).Afterwards())
 			all[i].CausedBy = []advice.Program{{Host: h.Name, Client: c.subject().Name}}
@@ -123,7 +123,7 @@ func vipsMisplaced(v view.View) []advice.Finding {
 	}
 	var stopped []string
 	for _, h := range v.Hosts {
-		if ip := step.VIPOf(v, h.Name); view.HasAddress(v, h.Name, ip) && !view.UnitRuns(v, h.Name, plan.VIPManagerClient(h).Unit) {
+		if ip := step.VIPOf(v, h.Name); v.HasAddress(h.Name, ip) && !v.UnitRuns(h.Name, plan.VIPManagerClient(h).Unit) {
 			stopped = append(stopped, h.Name)
 		}
 	}
@@ -144,7 +144,7 @@ func updatesPending(v view.View) (all []advice.Finding) {
 	for _, h := range engine.PendingUpdates(v) {
 		f := advice.Finding{Host: h, Message: "an update of the endpoint lists on " + h + " is pending"}
 		switch {
-		case !view.HostOrZero(v, h).Reachable():
+		case !v.HostOrZero(h).Reachable():
 			f.Message += ", and it cannot be reached: " + unreachableBecause(v, h)
 			f.AddText(advice.Say("Bring the host back, and run %s. ", advice.ReloadConfig()).Add(removeIfGone(v) + "."))
 		case engine.NeedsManualEdit(v, h):
@@ -208,7 +208,7 @@ func listsWantedPeers(v view.View, host string, a plan.Refresh) bool {
 
 func endpointsOutdated(v view.View) (all []advice.Finding) {
 	// The lists are right only once the members are.
-	if !v.Linear || len(strayMembers(v)) > 0 || slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool { return s.HasWrongPeerURL(v) }) {
+	if !v.Linear || len(strayMembers(v)) > 0 || slices.ContainsFunc(v.MemberStates(), func(s view.MemberState) bool { return s.HasWrongPeerURL(v) }) {
 		return nil
 	}
 	var used []advice.Note
@@ -249,7 +249,7 @@ func hostsUnreachable(v view.View) (all []advice.Finding) {
 		hasOwnRule := isMemberDown || plan.IsFormerHost(v, h.Name) || slices.Contains(engine.PendingUpdates(v), h.Name)
 		if !hasOwnRule {
 			state := " cannot be reached: "
-			if view.RefusesAccess(h) {
+			if h.RefusesAccess() {
 				state = " is up, but was not inspected: "
 			}
 			f := advice.Finding{Host: h.Name, Message: h.Name + state + unreachableBecause(v, h.Name)}

@@ -36,7 +36,7 @@ func splitBrainFinding(v view.View) advice.Finding {
 	if found := view.RivalCopies(v); len(found) > 0 {
 		f.Message = "the hosts have data of different clusters (split brain): " + found[0].Evidence
 	}
-	if old := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	if old := v.MemberStatesWhere(func(s view.MemberState) bool {
 		return s.Data == view.DataForeign && s.Owner.Cluster == v.Admin.ClusterID
 	}); len(old) > 0 {
 		f.Message = fmt.Sprintf("cluster %s answers, but %s has data of cluster %s, which this inventory was last used with", view.ID(v.ClusterID()), view.JoinHosts(old), view.ID(v.Admin.ClusterID))
@@ -54,7 +54,7 @@ func explainSharedID(f *advice.Finding, v view.View, hosts []string) {
 		f.Cause = advice.KnownCause("Each was first started with etcd's defaults, as a package does, " +
 			"and has ignored initial-cluster since.")
 	}
-	isUnread := func(h inventory.Host) bool { return !view.HostOrZero(v, h.Name).Reachable() }
+	isUnread := func(h inventory.Host) bool { return !v.HostOrZero(h.Name).Reachable() }
 	switch {
 	case len(f.Choices()) > 0:
 	case slices.ContainsFunc(v.Wanted.Hosts, isUnread):
@@ -66,7 +66,7 @@ func explainSharedID(f *advice.Finding, v view.View, hosts []string) {
 }
 
 func rolledBack(v view.View) []advice.Finding {
-	why := view.LostHistoryEvidence(v)
+	why := v.LostHistoryEvidence()
 	if health.HasSplitBrain(v) {
 		return nil
 	}
@@ -89,7 +89,7 @@ const rolledBackID = "data-rolled-back"
 // abandonedData reports a loss of which this admin host has no record.
 func abandonedData(v view.View) []advice.Finding {
 	var places []advice.Note
-	for _, c := range view.AbandonedCopies(v) {
+	for _, c := range v.AbandonedCopies() {
 		dir := strings.TrimSuffix(c.Path, view.BackendPath("/"))
 		places = append(places, advice.NoteOn(c.Host, "%s on %s", dir, c.Host))
 	}
@@ -108,7 +108,7 @@ func abandonedData(v view.View) []advice.Finding {
 }
 
 func notOnDisk(v view.View) (all []advice.Finding) {
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		why := view.DataLossAtRestart(v, s.Host)
 		if why == "" {
 			continue
@@ -118,13 +118,13 @@ func notOnDisk(v view.View) (all []advice.Finding) {
 			Advice: advice.Steps{advice.Say("Do not restart it. Check data-dir and wal-dir. " +
 				"If the data was moved, or a mount hides it, put it back and run status again."),
 				advice.Do().OnlyIf("the files cannot be put back")}}
-		if view.RestartCheckOf(v, s.Host).WALDamage != "" {
+		if v.RestartCheckOf(s.Host).WALDamage != "" {
 			f.Advise(advice.Say("Do not restart it. Check the disk of that host."), f.Remedy().Afterwards())
 		}
 		switch dir := engine.UnusedWALDir(v, s); {
 		case dir != "":
 			f.Instruct(fmt.Sprintf("Do not restart it. Its WAL is in %s: correct data-dir and wal-dir in %s.", dir, cmp.Or(view.InstallationOn(v, s.Host).Next.Sources["data-dir"], "its configuration")))
-		case health.HasSplitBrain(v) || slices.ContainsFunc(view.MemberStates(v), isDownWithData):
+		case health.HasSplitBrain(v) || slices.ContainsFunc(v.MemberStates(), isDownWithData):
 			f.Add("Repair the other members first.")
 		case v.Linear && engine.PlanEffects{}.ClusterRemains(v, s.Host):
 			stop := append([]advice.Command{advice.StopMember(s.Host)}, remedy.ClearHost(v, s)...)
@@ -169,6 +169,6 @@ func lossesWithMissingWrites(f advice.Finding, v view.View) string {
 
 // CopiesMatter reports whether the copies of the data disagree, or the cluster has to be rebuilt from one.
 func CopiesMatter(v view.View) bool {
-	disagree := len(remedy.CopyGroups(v)) > 1 || view.LostHistoryEvidence(v) != ""
+	disagree := len(remedy.CopyGroups(v)) > 1 || v.LostHistoryEvidence() != ""
 	return disagree || health.ClassifyOutage(v).ID() == health.MajorityLost
 }

@@ -55,7 +55,7 @@ func unitsThatDependOnEtcd(v view.View) (all []advice.Finding) {
 // patronisThatCannotStart finds the enabled Patronis that require a unit which cannot start.
 func patronisThatCannotStart(v view.View) (all []advice.Finding) {
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			if h.Facts.Units[i.Unit].Enabled != "enabled" {
 				continue
 			}
@@ -71,7 +71,7 @@ func patronisThatCannotStart(v view.View) (all []advice.Finding) {
 
 func whyUnitCannotStart(v view.View, h view.HostView, name string) string {
 	unit := h.Facts.Units[name]
-	isRetiredEtcd := name == view.UnitName(v, h.Name) && !unit.Runs() && unit.Enabled != "enabled"
+	isRetiredEtcd := name == v.UnitName(h.Name) && !unit.Runs() && unit.Enabled != "enabled"
 	_, isWanted := v.Wanted.Host(h.Name)
 	switch {
 	case unit.Load == "not-found":
@@ -113,10 +113,10 @@ func blockedPatroni(v view.View, h view.HostView, i clients.PatroniInstance, req
 // one, the order of the starts matters, and other rules have the advice.
 func stoppedClients(v view.View) (all []advice.Finding) {
 	for _, pg := range v.Wanted.Postgres {
-		h := view.HostOrZero(v, pg.Host)
+		h := v.HostOrZero(pg.Host)
 		for _, c := range startedClients(h) {
 			unit := h.Facts.Units[c.Unit]
-			isManaged := c == view.ManagedClient(h, c.Kind)
+			isManaged := c == h.ManagedClient(c.Kind)
 			isStopped := unit.Enabled == "enabled" && unit.Active == "inactive"
 			if !v.Linear || !isManaged || !isStopped || view.FenceOf(h, c.Unit).Stopped {
 				continue

@@ -37,7 +37,7 @@ func failedFirstStart(v view.View) advice.Finding {
 // explainFirstStart compares the rows with each other before it reads the error of a single one.
 func explainFirstStart(f *advice.Finding, v view.View, rows []census.Member) {
 	const restart = "Then restart etcd's unit there."
-	conf := view.LayoutOn(v, view.AnyHost).Conf
+	conf := v.LayoutOn(view.AnyHost).Conf
 	exiting := slices.IndexFunc(rows, func(r census.Member) bool { return r.Crash.Line != "" })
 	switch sharing := census.SharingNames(rows); {
 	case len(sharing) > 0:

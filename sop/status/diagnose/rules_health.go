@@ -31,7 +31,7 @@ func linksDown(v view.View) (all []advice.Finding) {
 	misconfigured := func(name string) bool { // it has a diagnosis of its own
 		return health.Compare(v, view.MemberStateOn(v, name), health.PeerURL).IsWrongIn(health.InConfig)
 	}
-	for _, l := range view.BrokenLinks(v) {
+	for _, l := range v.BrokenLinks() {
 		if slices.ContainsFunc(l[:], misconfigured) {
 			continue
 		}
@@ -61,7 +61,7 @@ func unexplainedReads(v view.View, known []Diagnosed) (all []advice.Finding) {
 	if slices.ContainsFunc(known, isFailureOfEtcd) {
 		return nil
 	}
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		if problem := s.Report.ReadProblem; problem != "" {
 			all = append(all, advice.Finding{
 				Host:    s.Host,
@@ -74,7 +74,7 @@ func unexplainedReads(v view.View, known []Diagnosed) (all []advice.Finding) {
 }
 
 func disksNearlyFull(v view.View) (all []advice.Finding) {
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive }) {
+	for _, s := range v.MemberStatesWhere(func(s view.MemberState) bool { return s.Alive }) {
 		for _, dir := range view.DataDirs(v.Spec(s.Host)) {
 			if free, known := freeSpace(v, s.Host, dir); known && free < guard.WALPreallocation {
 				all = append(all, advice.Finding{Host: s.Host,
@@ -87,7 +87,7 @@ func disksNearlyFull(v view.View) (all []advice.Finding) {
 }
 
 func freeSpace(v view.View, h, dir string) (bytes int64, known bool) {
-	d := view.HostOrZero(v, h).Facts.Dirs[dir]
+	d := v.HostOrZero(h).Facts.Dirs[dir]
 	return d.FreeBytes, d.FreeBytes > 0 || d.Exists && d.Problem == ""
 }
 

@@ -56,13 +56,13 @@ func TestHealthNeedsLinksAndSpace(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		rejected := g.Examine()
-		view.HealthIn(rejected.LookAt(fake.Hosts[1])).Peers = nil
+		rejected.LookAt(fake.Hosts[1]).HealthIn().Peers = nil
 		require.Empty(g.T, dueIDs(rejected), "one end is not enough")
-		view.HealthIn(rejected.LookAt(fake.Hosts[2])).Peers = nil
-		require.Equal(g.T, []view.PeerLink{{fake.Hosts[1], fake.Hosts[2]}}, view.BrokenLinks(rejected))
-		view.HealthIn(rejected.LookAt(fake.Hosts[1])).PeersUnknown = true
-		view.HealthIn(rejected.LookAt(fake.Hosts[2])).PeersUnknown = true
-		require.Empty(g.T, view.SuspectLinks(rejected), "a missing metric says nothing")
+		rejected.LookAt(fake.Hosts[2]).HealthIn().Peers = nil
+		require.Equal(g.T, []view.PeerLink{{fake.Hosts[1], fake.Hosts[2]}}, rejected.BrokenLinks())
+		rejected.LookAt(fake.Hosts[1]).HealthIn().PeersUnknown = true
+		rejected.LookAt(fake.Hosts[2]).HealthIn().PeersUnknown = true
+		require.Empty(g.T, rejected.SuspectLinks(), "a missing metric says nothing")
 
 		g.World.Machines[fake.Hosts[1]].Unresponsive[fake.Hosts[2]+":2380"] = true
 		g.World.Machines[fake.Hosts[0]].Free = 50 << 20
@@ -247,7 +247,7 @@ func TestReinstalledHostHasNoFilesToCheck(t *testing.T) {
 		name := fake.Hosts[2]
 		g.WipeData(name)
 		delete(g.World.Machines[name].Files, config.DefaultDataDir)
-		layout := view.LayoutOn(g.Examine(), name)
+		layout := g.Examine().LayoutOn(name)
 		g.OnHost(name, host.RemoveFile{Path: layout.Conf}, host.RemoveFile{Path: layout.UnitPath()},
 			host.Systemctl{Verb: host.DaemonReload})
 		r, text := g.Status(g.Operator())

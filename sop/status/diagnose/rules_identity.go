@@ -39,7 +39,7 @@ func wrongIdentity(p health.Property) func(view.View, view.MemberState) *advice.
 			f.Instruct("The member works at the listed URL. If that is intended, correct the host's name or etcd_peer_port in " +
 				view.FilesWithVariables(v, varname.PeerPort) + ".")
 			f.Advise(f.Remedy().OnlyIf("the inventory is right"))
-		case p == health.ClientURL && view.MayBeProxied(v, s):
+		case p == health.ClientURL && v.MayBeProxied(s):
 			f.Cause = advice.UnknownCauseWith("the configuration was changed after etcd started, and a proxy may serve the client URL")
 			f.Instruct("If a proxy forwards to listen-client-urls, restart etcd on one member by hand, and check that it answers.")
 			f.Advise(f.Remedy().OnlyIf("no proxy serves " + v.ClientURL(s.Host)))
@@ -56,14 +56,14 @@ func wrongData(v view.View, s view.MemberState) *advice.Finding {
 	if s.Crash.Line != "" {
 		f.Message += ": " + s.Crash.Line
 	}
-	inDoubt := view.MemberStatesWhere(v, func(o view.MemberState) bool { // the remedy rebuilds these too
+	inDoubt := v.MemberStatesWhere(func(o view.MemberState) bool { // the remedy rebuilds these too
 		return o.Host != s.Host && remedy.MustRebuild(v, o) && health.DataMayBeElsewhere(v, o)
 	})
 	if len(inDoubt) > 0 {
 		f.Advise(f.Remedy().OnlyIf("the latest data of " + view.JoinHosts(inDoubt) + " is gone"))
 	}
 	switch c, _ := view.CopyOn(v, s.Host); {
-	case view.ServesOtherCluster(v, s) || !s.Reachable:
+	case v.ServesOtherCluster(s) || !s.Reachable:
 		f.Add("The host is in use by another cluster. Remove its member from this cluster with %s, "+
 			"and remove the host from the inventory.", advice.Etcdctl("member", "remove", view.ID(s.Member.ID)))
 		f.Advise(advice.Do())
@@ -89,7 +89,7 @@ func wrongData(v view.View, s view.MemberState) *advice.Finding {
 
 // misplacedData describes the directories that have members' data, and are not in use.
 func misplacedData(v view.View) (seen []advice.Note) {
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		if line := health.MisplacedData(v, s); line != "" {
 			seen = append(seen, advice.SeenOn(s.Host, line)...)
 		}

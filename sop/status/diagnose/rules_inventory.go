@@ -39,7 +39,7 @@ func inventoryRules() []Rule {
 }
 
 func unknownClients(v view.View) (all []advice.Finding) {
-	for _, f := range view.InventoryWarnings(v) {
+	for _, f := range v.InventoryWarnings() {
 		if f.Clients {
 			all = append(all, advice.Finding{Message: f.String(),
 				Advice: advice.Steps{advice.Say("Follow the advice in parentheses."),
@@ -70,13 +70,13 @@ func canCompareWithInventory(v view.View) bool { return len(v.Inventory.Faults) 
 // notRolledOut returns one finding for the changes of some variables, with both ways to end it. Without a
 // quorum nothing can be rolled out.
 func notRolledOut(v view.View, variables ...string) []advice.Finding {
-	changes := view.PendingChangesOf(v, variables...)
+	changes := v.PendingChangesOf(variables...)
 	if len(changes) == 0 || !v.Linear || !canCompareWithInventory(v) {
 		return nil
 	}
 	cause := "The inventory has other values than the members. If it is right, roll them out. " +
 		"If the members are right, put their values in " + view.FilesWithVariables(v, variables...) + "."
-	if view.RolloutHasBegun(v) {
+	if v.RolloutHasBegun() {
 		cause = "A rollout of the inventory's values has begun, and is not finished."
 	}
 	return []advice.Finding{{
@@ -106,7 +106,7 @@ func unfinishedRollouts(v view.View) []advice.Finding {
 func LayoutDiffers(v view.View) []advice.Finding {
 	all := append(notRolledOut(v, varname.MemberName), contradictionFindings(v, false)...)
 	for _, h := range v.Wanted.Hosts {
-		if found := view.DiscoveryOn(v, h.Name); found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
+		if found := v.DiscoveryOn(h.Name); found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
 			all = append(all, advice.Finding{Host: h.Name,
 				Severity: advice.SeverityWarning,
 				Message:  fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),

@@ -50,9 +50,9 @@ func maintenanceRules() []Rule {
 }
 
 func certificatesExpiring(v view.View) (all []advice.Finding) {
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive }) {
-		cert, err := step.PEMContent(v, plan.PEMFile{Host: s.Host, Path: view.LayoutOn(v, s.Host).Cert})
-		if err != nil || !view.LayoutOn(v, view.AnyHost).TLS || view.CertProblem(v, s.Host) != nil {
+	for _, s := range v.MemberStatesWhere(func(s view.MemberState) bool { return s.Alive }) {
+		cert, err := step.PEMContent(v, plan.PEMFile{Host: s.Host, Path: v.LayoutOn(s.Host).Cert})
+		if err != nil || !v.LayoutOn(view.AnyHost).TLS || view.CertProblem(v, s.Host) != nil {
 			continue
 		}
 		left := min(guard.MinCertValidity, guard.HalfCertValidity(v))
@@ -122,9 +122,9 @@ func clockSkew(v view.View) (all []advice.Finding) {
 }
 
 func unitsDisabled(v view.View) (all []advice.Finding) {
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive && s.Unit.Enabled == "disabled" }) {
+	for _, s := range v.MemberStatesWhere(func(s view.MemberState) bool { return s.Alive && s.Unit.Enabled == "disabled" }) {
 		all = append(all, advice.Finding{Host: s.Host,
-			Message: view.UnitName(v, s.Host) + " on " + s.Host + " is disabled",
+			Message: v.UnitName(s.Host) + " on " + s.Host + " is disabled",
 			Advice:  advice.Steps{advice.Do(adviseStart(s)...)}})
 	}
 	return all
@@ -165,7 +165,7 @@ func expiredCA(v view.View) []advice.Finding {
 	f := advice.Finding{Message: "the CA in files/pki expired at " + pki.NotAfter(v.Admin.Signer).UTC().Format(time.RFC3339),
 		Advice: advice.Steps{advice.Say(procedure.ClientsNeedRenewedCA), advice.Do().Afterwards()}}
 	for _, h := range guard.ReachableHostNames(v) {
-		if cert := guard.ServerPair(v, h).CertOnHost(v); len(cert) > 0 && !view.IsOwnCAInUse(v) {
+		if cert := guard.ServerPair(v, h).CertOnHost(v); len(cert) > 0 && !v.IsOwnCAInUse() {
 			f.Instruct("The members use another CA. Copy its files/pki from the admin host that replaced this one.")
 			return []advice.Finding{f}
 		}
@@ -176,7 +176,7 @@ func expiredCA(v view.View) []advice.Finding {
 		return []advice.Finding{f}
 	}
 	f.Recommend(advice.Run(advice.TargetRotateCerts).WithValue(advice.FlagCA, string(plan.RenewCAPhase)))
-	if members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }); len(members) > 0 {
+	if members := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }); len(members) > 0 {
 		f.Recommend(append(f.Commands(), advice.Run(advice.TargetRepairMember, view.JoinHosts(members)))...)
 	}
 	return []advice.Finding{f}

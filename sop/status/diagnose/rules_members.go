@@ -140,7 +140,7 @@ func adviseStart(s view.MemberState) []advice.Command {
 }
 
 func configUnusable(v view.View, s view.MemberState) *advice.Finding {
-	conf, problem := view.LayoutOn(v, s.Host).Conf, view.ConfigProblem(v, s)
+	conf, problem := v.LayoutOn(s.Host).Conf, view.ConfigProblem(v, s)
 	f := &advice.Finding{Message: fmt.Sprintf("etcd on %s cannot start: %s", s.Host, problem)}
 	if s.RunsWithDefaults(v) {
 		f.Message = fmt.Sprintf("etcd on %s runs with default settings: %s", s.Host, cmp.Or(problem, "it has not read "+conf))
@@ -151,7 +151,7 @@ func configUnusable(v view.View, s view.MemberState) *advice.Finding {
 	case ignored != "":
 		f.Message += "; the other members use " + ignored + ", which exists there too"
 		f.Instruct(fmt.Sprintf("Correct that path in %s or its drop-ins on %s.",
-			cmp.Or(s.Unit.Path, view.UnitName(v, s.Host)), s.Host))
+			cmp.Or(s.Unit.Path, v.UnitName(s.Host)), s.Host))
 		f.Add("Then run %s", advice.RunOnHost(s.Host, "systemctl daemon-reload"))
 	case s.HasLostData():
 		f.Instruct("Restore " + conf + " from a backup, or adapt another member's. Its data-dir must name the directory " +
@@ -181,14 +181,14 @@ func rejectsCertificates(v view.View, s view.MemberState) *advice.Finding {
 	if explainByClocks(f, v, s) {
 		return f
 	}
-	if view.HasUnloadedCA(v, s) {
+	if v.HasUnloadedCA(s) {
 		f.Message = fmt.Sprintf("etcd on %s needs a restart: it has not loaded %s, which changed after it started",
 			s.Host, strings.Join(view.UnloadedCAFiles(v, s.Host), " and "))
 		f.Cause = advice.KnownCause("etcd reads its CA file only when it starts, so it still rejects certificates " +
 			"of the new CA.")
 		return f
 	}
-	if view.TrustProblem(v, s.Host) == nil && !view.FailedWith(s.Report, view.FailedClientCAUnknown) {
+	if view.TrustProblem(v, s.Host) == nil && !s.Report.FailedWith(view.FailedClientCAUnknown) {
 		explainClientConnection(f, v, s)
 		f.Advise(f.Remedy().OnlyIf("they are right, and were corrected after etcd started"))
 	}
@@ -212,7 +212,7 @@ func diskFull(v view.View, s view.MemberState) *advice.Finding {
 }
 
 func portTaken(v view.View, s view.MemberState) *advice.Finding {
-	orCorrect := ", or correct the URLs to listen on in " + view.LayoutOn(v, s.Host).Conf + "."
+	orCorrect := ", or correct the URLs to listen on in " + v.LayoutOn(s.Host).Conf + "."
 	if !strings.Contains(s.Crash.Line, "in use") {
 		f := startAfter(s, "Bring that address up on "+s.Host+orCorrect)
 		f.Cause = advice.KnownCause("The member cannot listen, because its host does not have the address.")
@@ -236,7 +236,7 @@ func stopStrayProcess(f *advice.Finding, s view.MemberState, pid int, then ...ad
 }
 
 func permissionDenied(v view.View, s view.MemberState) *advice.Finding {
-	user, dirs := view.LayoutOn(v, s.Host).User, view.DataDirs(v.Spec(s.Host))
+	user, dirs := v.LayoutOn(s.Host).User, view.DataDirs(v.Spec(s.Host))
 	f := startAfter(s, "Give user "+user+" access to that file, and to the directories above it.")
 	switch {
 	case !strings.Contains(strings.ToLower(s.Crash.Line), "permission denied"):
@@ -263,7 +263,7 @@ func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 		f.Recommend(advice.StatusAsRoot())
 	case s.Crash.Line == "":
 		f.Cause = advice.UnknownCause()
-	case v.Linear && view.HasUnexplainedCrash(v, s) && health.CrashMayBeInData(v, s):
+	case v.Linear && v.HasUnexplainedCrash(s) && health.CrashMayBeInData(v, s):
 		f.Add("Then run %s", adviseStart(s)...)
 		f.Advise(advice.Do(remedy.RebuildMembers(v, s.Host)...).OnlyIf("the cause is in the member's data directory, so that it has to be rebuilt"))
 	}
@@ -272,7 +272,7 @@ func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 
 // unitStartCause explains an exit by a missing environment file, which systemd's log does not name.
 func unitStartCause(v view.View, s view.MemberState) string {
-	if missing := view.SettingsReaderOn(v, s.Host).MissingPrerequisite(); missing != "" && s.Crash.Kind != view.CrashNone {
+	if missing := v.SettingsReaderOn(s.Host).MissingPrerequisite(); missing != "" && s.Crash.Kind != view.CrashNone {
 		return "systemd cannot start etcd: " + missing + "."
 	}
 	return ""
@@ -283,7 +283,7 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	if s.Unit.Load != "loaded" {
 		state = strings.Replace(s.Unit.Load, "not-found", "not installed", 1)
 	}
-	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, view.UnitName(v, s.Host), state),
+	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, v.UnitName(s.Host), state),
 		Advice: advice.Steps{advice.Do(adviseStart(s)...).Afterwards()}}
 	if shown := health.MemberService(v, s).Cause(); shown.Manual != "" && s.FormerCrash.Line == "" {
 		explainBy(f, shown)
@@ -296,7 +296,7 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 		f.Message += "; " + s.CauseGone
 		f.Evidence = advice.SeenOn(s.Host, "when etcd last exited: "+s.FormerCrash.Line)
 	}
-	if s.Data == view.DataUnknown && view.NeverServed(s.Member) {
+	if s.Data == view.DataUnknown && s.Member.NeverServed() {
 		f.Instruct("Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.")
 		f.Recommend(advice.StatusAsRoot())
 	}
@@ -352,7 +352,7 @@ const silentMemberRisk = "A host that does not answer may still be running: a re
 
 func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("neither the member on %s nor its host answers: %s", s.Host, unreachableBecause(v, s.Host))}
-	switch access := view.AccessAdvice(view.HostOrZero(v, s.Host), ""); {
+	switch access := view.AccessAdvice(v.HostOrZero(s.Host), ""); {
 	case access != "":
 		f.Message = fmt.Sprintf("the member on %s does not answer, and its host cannot be checked: %s", s.Host, unreachableBecause(v, s.Host))
 		f.Instruct("The host is up. To go on, " + access + ".")
@@ -361,14 +361,14 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	case v.Linear:
 		f.Instruct("If " + s.Host + " is rebooting, wait. Otherwise bring it back: its member rejoins by itself. If it is gone for good, remove its member and add another host. " +
 			silentMemberRisk)
-		if view.NeverServed(s.Member) {
+		if s.Member.NeverServed() {
 			f.Instruct("Its member has never served in this cluster, so " + s.Host + " may have the only copy of an earlier one. If you bring the host back, keep etcd from " +
 				"starting there.")
 			f.Add("Then run %s", advice.StatusAsRoot())
 		}
 		var names []string
-		for _, gone := range view.GoneHosts(v) {
-			if gone.Listed && !guard.IsReachableFromPeers(v, gone.Host) && !view.RefusesAccess(view.HostOrZero(v, gone.Host)) {
+		for _, gone := range v.GoneHosts() {
+			if gone.Listed && !guard.IsReachableFromPeers(v, gone.Host) && !v.HostOrZero(gone.Host).RefusesAccess() {
 				names = append(names, gone.Host)
 				f.Recommend(append(f.Commands(), remedy.RemoveMember(v, gone.Member))...)
 			}

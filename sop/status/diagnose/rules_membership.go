@@ -102,7 +102,7 @@ func membersNotInInventory(v view.View) (all []advice.Finding) {
 	}
 	for _, s := range strayMembers(v) {
 		m := s.Member
-		if view.IsJoining(m) {
+		if m.IsJoining() {
 			continue
 		}
 		f := advice.Finding{Host: s.Host, Message: guard.DescribeMembers([]view.Member{m}) + " is not in the inventory",
@@ -142,7 +142,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 	if !v.Linear || health.InventoryURLMismatch(v) != "" || health.HasSplitBrain(v) {
 		return nil
 	}
-	outside := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Listed })
+	outside := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Listed })
 	var clear, add []advice.Command
 	var later []string
 	for _, s := range slices.Backward(outside) {
@@ -150,13 +150,13 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 		case !s.Reachable, v.Admin.DepartingHosts[s.Host] != "":
 			clear = append(clear, remedy.WaiveOtherDifferences(v, step.SkippingClients(v, advice.Run(advice.TargetRemoveMember, s.Host), s.Host), s.Host))
 			continue
-		case view.ServesOtherCluster(v, s):
+		case v.ServesOtherCluster(s):
 			continue
 		case s.Data == view.DataRemoved || s.Data == view.DataForeign || s.Unit.Runs():
 			clear = append(clear, remedy.ClearHost(v, s)...)
 		}
 		add = append([]advice.Command{advice.Run(advice.TargetAddMember, s.Host)}, add...)
-		if add[0] = step.SkippingClients(v, add[0], s.Host); len(later) > 0 || slices.ContainsFunc(outside, func(s view.MemberState) bool { return view.ServesOtherCluster(v, s) }) || len(strayMembers(v)) > 0 {
+		if add[0] = step.SkippingClients(v, add[0], s.Host); len(later) > 0 || slices.ContainsFunc(outside, func(s view.MemberState) bool { return v.ServesOtherCluster(s) }) || len(strayMembers(v)) > 0 {
 			add[0] = add[0].WithWaivers("status", safeguard.InventoryAgrees)
 		}
 		later = append(later, s.Host)
@@ -174,7 +174,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 			f.Message += ", and cannot be reached"
 			f.Instruct("If the host is meant to be a member, bring it back and run status again.")
 			f.Advise(f.Remedy().OnlyIf(s.Host + " will never come back"))
-		case view.ServesOtherCluster(v, s):
+		case v.ServesOtherCluster(s):
 			f.Message += ": it serves cluster " + view.ID(s.Owner.Cluster)
 			f.Instruct("Remove it from " + v.Inventory.Path + ".")
 			f.Recommend()

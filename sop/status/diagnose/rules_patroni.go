@@ -94,7 +94,7 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 	for _, p := range step.PatroniClusters(v) {
 		isLeaderless, isPaused := len(p.Reports) > 0 && p.Leader == "", false
 		for name, m := range p.Reports {
-			isLeaderless = isLeaderless && m.Unlocked && reportedLoss(view.HostOrZero(v, name), m, accessNotChecked) == ""
+			isLeaderless = isLeaderless && m.Unlocked && reportedLoss(v.HostOrZero(name), m, accessNotChecked) == ""
 			isPaused = isPaused || m.Paused
 		}
 		if !isLeaderless || isLeftPaused(v, p.Name) {

@@ -43,7 +43,7 @@ func runningInstances(v view.View) (all []census.Instance) {
 }
 
 func restObstacle(v view.View, r census.Instance) (view.RESTObstacle, bool) {
-	return view.RESTObstacleOf(v, view.HostOrZero(v, r.Host), r.Config)
+	return view.RESTObstacleOf(v, v.HostOrZero(r.Host), r.Config)
 }
 
 func unusableRESTAPIs(v view.View) (all []advice.Finding) {
@@ -108,7 +108,7 @@ func uncheckedRESTAPIs(v view.View) (needRoot, others []advice.Note) {
 			needRoot = append(needRoot, advice.NoteOn(r.Host, "Patroni on %s was not asked, because that needs root: %s",
 				r.Host, o.Problem))
 		}
-		url := view.InstanceURL(v, view.HostOrZero(v, r.Host), r.Config, "")
+		url := view.InstanceURL(v, v.HostOrZero(r.Host), r.Config, "")
 		if r.Config.REST.DeniesChangesFrom(view.HostOfURL(url)) {
 			deniesHost = textfmt.AppendNew(deniesHost, r.Host)
 		}

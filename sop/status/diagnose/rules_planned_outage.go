@@ -34,15 +34,15 @@ func plannedOutage(v view.View) []advice.Finding {
 
 // adviseOnHostsThatAreOff makes the start wait for the hosts without which there is no quorum.
 func adviseOnHostsThatAreOff(v view.View, f *advice.Finding, recorded []string) {
-	off := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable })
-	ready := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() })
-	if len(ready) >= view.Quorum(view.ClusterSize(v)) {
+	off := v.MemberStatesWhere(func(s view.MemberState) bool { return !s.Reachable })
+	ready := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() })
+	if len(ready) >= view.Quorum(v.ClusterSize()) {
 		return
 	}
 	f.Message += "; " + view.JoinHosts(off) + " cannot be reached"
 	f.Advice = advice.Steps{
 		advice.Say("Switch those hosts on, and then run %s", advice.Run(advice.TargetStartCluster)),
-		advice.Say("Only if they are lost for good, remove " + view.StopRecordPath(v, recorded[0]) + " on " +
+		advice.Say("Only if they are lost for good, remove " + v.StopRecordPath(recorded[0]) + " on " +
 			strings.Join(recorded, ", ") + "; status then says how to go on without them."),
 	}
 }
@@ -104,7 +104,7 @@ func isLeftPaused(v view.View, cluster string) bool {
 
 func hasPausedPatroniWithoutLeader(v view.View) bool {
 	return slices.ContainsFunc(plan.PostgresHosts(v), func(h string) bool {
-		status, _ := view.PatroniStatusOn(v, h) // it is zero without an answer
+		status, _ := v.PatroniStatusOn(h) // it is zero without an answer
 		return status.Paused && status.Unlocked
 	})
 }
@@ -115,7 +115,7 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) (isDec
 	scopes := slices.DeleteFunc(recovery.LiveScopes(v), func(s recovery.Live) bool { return s.Cluster(v) != cluster })
 	f.Cause = advice.KnownCause(pauseStartsNothing)
 	isHidden := func(h string) bool {
-		return view.CheckReadableOn(v, h, view.PatroniClient(view.HostOrZero(v, h)).Path) != nil
+		return view.CheckReadableOn(v, h, v.HostOrZero(h).PatroniClient().Path) != nil
 	}
 	needsRoot := slices.ContainsFunc(scopes, recovery.Live.NeedsRoot)
 	if needsRoot || slices.ContainsFunc(health.PostgresState(v, cluster).Hosts, isHidden) {

@@ -88,13 +88,13 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	case health.OutageMembersUnreachable:
 		f := advice.Finding{Message: "no member answers the admin host" + guard.ColonSuffix(guard.FirstMemberError(v)),
 			Advice: advice.Steps{advice.Say("Check the network and the firewall between the admin host and the members, and SSH.")}}
-		switch running := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "active" }); {
+		switch running := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Unit.Active == "active" }); {
 		case health.SilentOnOwnHosts(v):
 			f.Message += "; etcd runs, but does not answer on its own host either"
 			f.Cause = advice.UnknownCause()
 			f.Instruct(readLogsHint(v))
 		case len(running) > 0:
-			isRejected := func(s view.MemberState) bool { return view.FailedWith(s.Report, view.FailedNoRoute) }
+			isRejected := func(s view.MemberState) bool { return s.Report.FailedWith(view.FailedNoRoute) }
 			explainClientConnection(&f, v, running[max(0, slices.IndexFunc(running, isRejected))]) // see mostTelling
 		default:
 			f.Add("If all these hosts are lost for good, restore a backup onto others: see docs/tasks/backup-restore.md.")
@@ -115,7 +115,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		f := advice.Finding{Message: unseen,
 			Advice: advice.Steps{advice.Say("To go on, " + health.HiddenPeersHint(v) + ". " + mayBeServing)}}
 		// A member outside the inventory may have removed these, and a quorum out of sight may overwrite them.
-		if len(health.StrayHosts(v)) == 0 && mayRun < view.Quorum(view.ClusterSize(v)) {
+		if len(health.StrayHosts(v)) == 0 && mayRun < view.Quorum(v.ClusterSize()) {
 			f.Recommend(recoverVoters(v, o).Commands()...)
 		}
 		return f
@@ -124,7 +124,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		return advice.Finding{Host: h,
 			Message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
 			Cause:   advice.UnknownCause(),
-			Advice:  advice.Steps{advice.Say("Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + view.DiscoveryOn(v, h).Conf + " from a backup.")}}
+			Advice:  advice.Steps{advice.Say("Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + v.DiscoveryOn(h).Conf + " from a backup.")}}
 	case health.OutageDataUnreadable:
 		return needsRootFinding("no quorum: " + health.VotersAnswering(v))
 	}
@@ -144,7 +144,7 @@ func movedCluster(v view.View) advice.Finding {
 
 // readLogsHint is the advice for an outage whose cause is not known.
 func readLogsHint(v view.View) string {
-	log := advice.RunOnHost(view.AnyHost, shell.Join("journalctl", "-u", view.UnitName(v, view.AnyHost)))
+	log := advice.RunOnHost(view.AnyHost, shell.Join("journalctl", "-u", v.UnitName(view.AnyHost)))
 	return "Check that the members reach each other's peer ports. " + dataIntact +
 		" Read etcd's log on the members:" + plan.CommandLine(v, log)
 }
@@ -166,11 +166,11 @@ func needsRootFinding(message string) advice.Finding {
 
 // hostsNotRead is about an outage whose remedy depends on hosts that are up and refuse the login.
 func hostsNotRead(v view.View) advice.Finding {
-	refusing := view.RefusingHosts(v)
+	refusing := v.RefusingHosts()
 	return advice.Finding{
 		Message: "no quorum: " + health.VotersAnswering(v) + ", and " + view.JoinHosts(refusing) + " could not be inspected",
 		Cause:   advice.UnknownCauseWith("those hosts are up, and may have their data"),
-		Advice: advice.Steps{advice.Say("To go on, " + view.AccessAdvice(view.HostOrZero(v, refusing[0].Host), "") + ". Do not restore a snapshot before. " +
+		Advice: advice.Steps{advice.Say("To go on, " + view.AccessAdvice(v.HostOrZero(refusing[0].Host), "") + ". Do not restore a snapshot before. " +
 			"If an address now belongs to another machine, take it out of the inventory with forgetHost.")},
 	}
 }

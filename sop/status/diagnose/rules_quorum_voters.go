@@ -35,20 +35,20 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 		return (s.Alive || hasData) && !s.Member.Learner && !isCutOff(s)
 	}
 	needsRoot := func(s view.MemberState) bool { return s.Reachable && health.DataNeedsRoot(v, s.Host) }
-	cutOff, stopped := view.MemberStatesWhere(v, isCutOff), view.MemberStatesWhere(v, canStart)
+	cutOff, stopped := v.MemberStatesWhere(isCutOff), v.MemberStatesWhere(canStart)
 	allExpired := len(procedure.HostsWithExpiredCerts(v)) == len(v.Wanted.Hosts)
 	rotate := advice.Run(advice.TargetRotateCerts)
 
 	// The first way that applies is recommended.
 	switch {
-	case len(cutOff) > 0 && len(view.MemberStatesWhere(v, canVote)) < view.Quorum(view.ClusterSize(v)):
+	case len(cutOff) > 0 && len(v.MemberStatesWhere(canVote)) < view.Quorum(v.ClusterSize()):
 		f.Message += "; " + view.JoinHosts(cutOff) + " cannot connect to the other hosts"
 		adviseReconnect(v, &f)
 	case allExpired && len(stopped) == 0 && predict.Refusal(v, rotate) == nil:
 		f.Message += ": their certificates have expired"
 		f.Recommend(rotate)
-	case slices.ContainsFunc(view.MemberStates(v), canBeRepaired): // repairMember also starts the stopped ones
-		both := view.MemberStatesWhere(v, func(s view.MemberState) bool { return canBeRepaired(s) || canStart(s) })
+	case slices.ContainsFunc(v.MemberStates(), canBeRepaired): // repairMember also starts the stopped ones
+		both := v.MemberStatesWhere(func(s view.MemberState) bool { return canBeRepaired(s) || canStart(s) })
 		f.Recommend(advice.Run(advice.TargetRepairMember, view.JoinHosts(both)))
 	case len(stopped) > 0:
 		f.Recommend(advice.Run(advice.TargetStartMember, view.JoinHosts(stopped)))
@@ -89,7 +89,7 @@ func silentVoters(v view.View, o health.Outage) advice.Finding {
 }
 
 func describeMissingQuorum(v view.View, o health.Outage) string {
-	quorum := view.Quorum(view.ClusterSize(v))
+	quorum := view.Quorum(v.ClusterSize())
 	switch {
 	case o.QuorumMayServe(v):
 		return "the quorum is not known: etcd runs on a majority, but no member answers"

@@ -13,7 +13,7 @@ func killedRule() Rule {
 }
 
 func membersKilledRepeatedly(v view.View) (all []advice.Finding) {
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		etcd := health.MemberService(v, s)
 		if !s.Alive || !etcd.IsKilledRepeatedly() {
 			continue

@@ -21,7 +21,7 @@ func scopeRule() Rule {
 		Cause: advice.KnownCause("Patroni's key initialize names another database than an instance has, " +
 			"or one that no instance has."),
 		detect: func(v view.View) (all []advice.Finding) {
-			for _, scope := range view.PatroniScopes(v) {
+			for _, scope := range v.PatroniScopes {
 				isPaused := func(p recovery.Paused) bool { return p.Prefix == scope.Prefix }
 				if f, differs := compareScope(v, scope); differs && !slices.ContainsFunc(recovery.PausedScopes(v), isPaused) {
 					all = append(all, f)
@@ -61,8 +61,8 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		return f, false
 	}
 	isStopped := func(i view.ScopeInstance) bool {
-		h := view.HostOrZero(v, i.Host)
-		return !view.RunsClient(h, i.Config.Client) && h.Facts.Units[i.Config.Unit].Active != "failed"
+		h := v.HostOrZero(i.Host)
+		return !h.RunsClient(i.Config.Client) && h.Facts.Units[i.Config.Unit].Active != "failed"
 	}
 	first := slices.IndexFunc(affected, func(i view.ScopeInstance) bool { return !isStopped(i) })
 	if first < 0 {

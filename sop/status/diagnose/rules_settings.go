@@ -48,7 +48,7 @@ func SettingsRules() []Rule {
 func configuredMembers(v view.View) []plan.MemberConfig {
 	members := view.MembersWhere(v, view.Member.Started)
 	for _, h := range v.Wanted.Hosts {
-		if !v.Exists() && len(view.WALHead(view.HostOrZero(v, h.Name).Facts, h)) > 0 {
+		if !v.Exists() && len(view.WALHead(v.HostOrZero(h.Name).Facts, h)) > 0 {
 			members = append(members, view.Member{PeerURLs: []string{v.PeerURL(h.Name)}})
 		}
 	}
@@ -60,7 +60,7 @@ func configuredMembers(v view.View) []plan.MemberConfig {
 func comparableMembers(v view.View) []plan.MemberConfig {
 	return slices.DeleteFunc(configuredMembers(v), func(m plan.MemberConfig) bool {
 		_, err := view.InstallationOn(v, m.Host).Configured()
-		return err != nil && view.ClusterSize(v) > 1
+		return err != nil && v.ClusterSize() > 1
 	})
 }
 
@@ -109,14 +109,14 @@ func unreadableConfigurations(v view.View) []advice.Finding {
 
 func rejectedConfigurations(v view.View) (all []advice.Finding) {
 	for _, h := range v.Wanted.Hosts {
-		if c := view.RestartCheckOf(v, h.Name); c.Fault == view.FaultAccess {
+		if c := v.RestartCheckOf(h.Name); c.Fault == view.FaultAccess {
 			all = append(all, advice.Finding{Host: h.Name,
 				Message: "the member on " + h.Name + " would not start again: " + c.SettingsError,
 				Advice:  advice.Steps{advice.Say("Do not restart it. Correct the owner or the mode first. etcd also needs its certificate and key for each new connection.")}})
 		} else if why := c.SettingsError; why != "" {
 			all = append(all, advice.Finding{Host: h.Name,
 				Message: "the member on " + h.Name + " would not start again: " + why,
-				Advice:  advice.Steps{advice.Say("Do not restart it. Correct that first; its settings are in " + view.LayoutOn(v, h.Name).Conf + " and in its unit.")}})
+				Advice:  advice.Steps{advice.Say("Do not restart it. Correct that first; its settings are in " + v.LayoutOn(h.Name).Conf + " and in its unit.")}})
 		}
 	}
 	return all

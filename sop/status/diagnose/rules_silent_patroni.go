@@ -46,7 +46,7 @@ func silentPatroniRules() []Rule {
 func unmanagedInstances(v view.View) (all []recovery.Instance) {
 	for _, r := range census.Instances(v) {
 		if mayUseThisEtcd(r) && !isManaged(r) {
-			all = append(all, recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config))
+			all = append(all, recovery.ReadInstance(v, v.HostOrZero(r.Host), r.Config))
 		}
 	}
 	return all
@@ -59,7 +59,7 @@ func unprovenInstances(v view.View) (all []recovery.Instance) {
 		if !mayUseThisEtcd(r) {
 			continue
 		}
-		i := recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config)
+		i := recovery.ReadInstance(v, v.HostOrZero(r.Host), r.Config)
 		if !isManaged(r) || failsToFollow(v, i) {
 			all = append(all, i)
 		}
@@ -88,7 +88,7 @@ func failsToFollow(v view.View, i recovery.Instance) bool {
 func readUnprovenInstances(ctx context.Context, s *observe.Observer, v view.View) view.View {
 	var hosts []string
 	for _, i := range unprovenInstances(v) {
-		_, wasInspected := view.PostgresInspections(view.HostOrZero(v, i.Host))[i.Config.DataDir]
+		_, wasInspected := v.HostOrZero(i.Host).PostgresInspections[i.Config.DataDir]
 		if i.Config.DataDir == "" || wasInspected {
 			continue
 		}
@@ -198,8 +198,8 @@ func uncheckedPostgres(v view.View) (all []advice.Note) {
 		}
 	}
 	for _, pg := range v.Wanted.Postgres {
-		h := view.HostOrZero(v, pg.Host)
-		if !h.Reachable() || len(view.PatroniInstances(h)) > 0 {
+		h := v.HostOrZero(pg.Host)
+		if !h.Reachable() || len(h.PatroniInstances()) > 0 {
 			continue
 		}
 		if cluster := health.PostgresState(v, pg.Cluster); len(cluster.Reports) > 0 && cluster.Unresponsive[h.Name] != nil {

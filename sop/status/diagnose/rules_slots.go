@@ -31,7 +31,7 @@ func keptSlotRule() Rule {
 func readKeptSlots(ctx context.Context, s *observe.Observer, v view.View) view.View {
 	v.Hosts = slices.Clone(v.Hosts)
 	for n, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			if i.DataDir == "" || len(keptSlotsOn(v, h, i)) == 0 {
 				continue
 			}
@@ -57,7 +57,7 @@ func keptSlotsOn(v view.View, h view.HostView, i clients.PatroniInstance) []reco
 
 func findKeptSlots(v view.View) (all []advice.Finding) {
 	for _, r := range census.Instances(v) {
-		for _, slot := range keptSlotsOn(v, view.HostOrZero(v, r.Host), r.Config) {
+		for _, slot := range keptSlotsOn(v, v.HostOrZero(r.Host), r.Config) {
 			all = append(all, advice.Finding{
 				Host: r.Host,
 				Message: fmt.Sprintf("the replication slot %s of %s is in ignore_slots, and holds WAL on %s "+

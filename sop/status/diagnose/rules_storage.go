@@ -53,7 +53,7 @@ func corruptData(v view.View) (all []advice.Finding) {
 		switch {
 		case guard.IgnoringReports(guard.SameHash(), func(_ view.View, l view.Look) bool { return l.Learner }).Holds(v) == nil:
 			f.Instruct("The voters agree, so remove the learner.")
-		case len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Listed && s.Reachable && !s.Alive && !s.HasLostData() })) == 0:
+		case len(v.MemberStatesWhere(func(s view.MemberState) bool { return s.Listed && s.Reachable && !s.Alive && !s.HasLostData() })) == 0:
 			f.Advise(advice.Say("No majority shows which data is right. "+chooseDataHint),
 				remedy.ChoicesOfData(v, "data-corrupt"))
 		}

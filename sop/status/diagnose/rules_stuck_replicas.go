@@ -31,7 +31,7 @@ func stuckReplicas(v view.View) (all []advice.Finding) {
 		if !mayUseThisEtcd(r) || !isManaged(r) {
 			continue
 		}
-		replica := recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config)
+		replica := recovery.ReadInstance(v, v.HostOrZero(r.Host), r.Config)
 		follows := replica.Streams() && replica.Status.Replayed <= replica.Status.Received
 		if follows || replica.Status.Received == 0 {
 			continue // the usual case, which needs no look at the others

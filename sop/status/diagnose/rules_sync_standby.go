@@ -22,7 +22,7 @@ func sharedStandbyNameRule() Rule {
 
 func sharedStandbyNames(v view.View) (all []advice.Finding) {
 	for _, h := range v.Hosts {
-		for _, config := range view.PatroniInstances(h) {
+		for _, config := range h.PatroniInstances() {
 			primary := recovery.ReadInstance(v, h, config)
 			addresses := map[string][]string{}
 			for _, s := range primary.Status.Senders {

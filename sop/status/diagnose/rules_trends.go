@@ -63,7 +63,7 @@ func trendRules() []Rule {
 func findingsOfMetrics(describe func(h etcdclient.Health, uptime time.Duration) string) func(view.View) []advice.Finding {
 	return func(v view.View) (all []advice.Finding) {
 		for _, r := range census.ServingVoters(v) {
-			h := view.HealthIn(r.Report)
+			h := r.Report.HealthIn()
 			if h == nil || h.Started.IsZero() {
 				continue
 			}
@@ -111,7 +111,7 @@ func slowDisks(v view.View) []advice.Note {
 	}
 	all := engine.SlowDiskWarnings(measured)
 	for _, r := range census.ServingVoters(v) {
-		if h := view.HealthIn(r.Report); h != nil && h.Commit > slowCommit {
+		if h := r.Report.HealthIn(); h != nil && h.Commit > slowCommit {
 			all = append(all, advice.NoteOn(r.Host, "slow disk on %s: the 99th percentile of database commits is above %v",
 				r.Host, h.Commit))
 		}
@@ -122,7 +122,7 @@ func slowDisks(v view.View) []advice.Note {
 func slowPeerLinks(v view.View) (all []advice.Note) {
 	voters := census.MembersWhere(v, census.Member.IsVoter)
 	for _, from := range voters {
-		h := view.HealthIn(from.Report)
+		h := from.Report.HealthIn()
 		if h == nil || !from.Alive {
 			continue
 		}

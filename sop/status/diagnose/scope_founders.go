@@ -72,7 +72,7 @@ func (s siteClients) pausedInstance(scope view.PatroniScope) (c siteClient, foun
 func (s siteClients) hasRival(scope view.PatroniScope, i view.ScopeInstance) bool {
 	return i.SystemID != "" && slices.ContainsFunc(scope.Instances, func(other view.ScopeInstance) bool {
 		c := s.withFile(other.Host, other.Config.Path)
-		competes := other.SystemID == i.SystemID || view.RunsClient(c.host, c.Client)
+		competes := other.SystemID == i.SystemID || c.host.RunsClient(c.Client)
 		return competes && !isSameInstance(i, other)
 	})
 }

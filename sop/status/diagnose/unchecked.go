@@ -51,7 +51,7 @@ func uncheckedData(v view.View) (all []advice.Note) {
 			"there is no comparable hash until the next compaction", strings.Join(unhashed, ", ")))
 	}
 	for _, h := range v.Wanted.Hosts {
-		if unchecked := view.WritesCheckOf(v, h.Name).Unchecked; unchecked != "" {
+		if unchecked := v.WritesCheckOf(h.Name).Unchecked; unchecked != "" {
 			all = append(all, advice.Note{Host: h.Name, Details: unchecked})
 		}
 	}
@@ -82,7 +82,7 @@ func sharesHash(a, b copies.Copy) bool {
 // uncheckedHealth says what healthRules could not check.
 func uncheckedHealth(v view.View) (all []advice.Note) {
 	var noMetrics, noSpace []string
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return v.Examined && s.Alive && !s.Member.Learner }) {
+	for _, s := range v.MemberStatesWhere(func(s view.MemberState) bool { return v.Examined && s.Alive && !s.Member.Learner }) {
 		all = append(all, guard.UnknownDependencies(v, s.Host)...)
 		if s.Report.ReportedHealth == nil {
 			noMetrics = append(noMetrics, s.Host)

@@ -17,7 +17,7 @@ func patronisWithWrongEndpoints(v view.View) []census.Instance {
 		if !r.Process.IsPresent() || !r.ListsUnknownMembers() {
 			return true
 		}
-		hasLostEtcd := r.Answer.IsPresent() && reportedLoss(view.HostOrZero(v, r.Host), r.Status, accessFails) != ""
+		hasLostEtcd := r.Answer.IsPresent() && reportedLoss(v.HostOrZero(r.Host), r.Status, accessFails) != ""
 		failsHere := hasKeysHere(v, r) && (r.Answer.IsAbsent() || hasLostEtcd)
 		return !failsHere && r.Conflict() != census.NotListening
 	})

@@ -13,7 +13,7 @@ import (
 // ReturnToAbandonedData returns the choice to restore the most advanced data that the members have left in
 // other directories. There is none if only their WAL was found.
 func ReturnToAbandonedData(v view.View, reason string) advice.Choices {
-	databases := slices.DeleteFunc(slices.Clone(view.AbandonedCopies(v)), func(c copies.Copy) bool {
+	databases := slices.DeleteFunc(slices.Clone(v.AbandonedCopies()), func(c copies.Copy) bool {
 		return path.Base(c.Path) != "db"
 	})
 	if len(databases) == 0 {

@@ -44,7 +44,7 @@ func ownBackups(v view.View) []copies.Copy {
 // ownClusterIDs returns the ID of the cluster that runs or is recorded. Without one, it returns those
 // of the data on the hosts, or else the one that the last run has seen.
 func ownClusterIDs(v view.View) []uint64 {
-	if id := view.OwnClusterID(v); id != 0 {
+	if id := v.OwnClusterID(); id != 0 {
 		return []uint64{id}
 	}
 	if onHosts := procedure.OwnClusterIDs(v); len(onHosts) > 0 {

@@ -154,7 +154,7 @@ type remains struct {
 
 func findRemains(v view.View) remains {
 	r := remains{view: v}
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		c, hasCopy := view.CopyOn(v, s.Host)
 		if hasCopy && s.Data != view.DataForeign {
 			r.onHosts = append(r.onHosts, c)
@@ -169,7 +169,7 @@ func findRemains(v view.View) remains {
 			r.survivors++
 		}
 	}
-	if saved := v.Admin.Snapshot; saved != nil && saved.ClusterID == view.OwnClusterID(v) {
+	if saved := v.Admin.Snapshot; saved != nil && saved.ClusterID == v.OwnClusterID() {
 		r.snapshot = saved
 	}
 	backups := ownBackups(v)
@@ -196,7 +196,7 @@ func usableCopies(all []copies.Copy) []copies.Copy {
 // quorumHasLogs reports whether so many hosts have a WAL that snapshot would advise starting them instead.
 func (r remains) quorumHasLogs() bool {
 	withLog := slices.DeleteFunc(slices.Clone(r.onHosts), func(c copies.Copy) bool { return c.WALDamage != "" })
-	size := min(view.ClusterSize(r.view), len(r.view.Wanted.Hosts))
+	size := min(r.view.ClusterSize(), len(r.view.Wanted.Hosts))
 	return max(r.survivors, len(withLog)) >= view.Quorum(size)
 }
 
@@ -229,7 +229,7 @@ func describeLoss(r remains) advice.Finding {
 		condition += staysStopped(r.gone)
 	}
 	mayBeElsewhere := func(s view.MemberState) bool { return health.DataMayBeElsewhere(r.view, s) }
-	if elsewhere := view.MemberStatesWhere(r.view, mayBeElsewhere); len(elsewhere) > 0 {
+	if elsewhere := r.view.MemberStatesWhere(mayBeElsewhere); len(elsewhere) > 0 {
 		steps = append(steps, FindDataHint(r.view, elsewhere...))
 	}
 	if len(steps) > 0 {
@@ -252,7 +252,7 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 	if evidence == "" || !advice.CallsAny(f.Commands(), advice.TargetRestore) {
 		return f
 	}
-	create := createEmptyCluster(v, len(view.GoneHosts(v)) > 0, len(findRemains(v).onHosts) > 0)
+	create := createEmptyCluster(v, len(v.GoneHosts()) > 0, len(findRemains(v).onHosts) > 0)
 	loses := "etcd's users and roles, if it has any"
 	snapshotHasAuth := v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth
 	if step.AuthToBeLost(v) != nil || snapshotHasAuth {

@@ -25,7 +25,7 @@ func WaiveOtherDifferences(v view.View, a advice.Command, subject string, alsoMi
 // RemoveMember removes one member.
 func RemoveMember(v view.View, m view.Member) advice.Command {
 	a := advice.Run(advice.TargetRemoveMember, guard.RemovalOperand(v, m))
-	if !guard.IsInInventory(v, m) && view.IsJoining(m) {
+	if !guard.IsInInventory(v, m) && m.IsJoining() {
 		return a
 	}
 	return WaiveOtherDifferences(v, step.SkippingClients(v, a, v.HostOf(m)), v.HostOf(m))
@@ -46,7 +46,7 @@ func MustRebuild(v view.View, s view.MemberState) bool {
 	if view.DivergenceEvidence(v, s.Host) != nil {
 		return true
 	}
-	return s.HasLostData() && !view.ServesOtherCluster(v, s)
+	return s.HasLostData() && !v.ServesOtherCluster(s)
 }
 
 // ClearHost stops what runs on a host, removes its member if it has one, and sets its data
@@ -78,11 +78,11 @@ func RebuildMembers(v view.View, also ...string) (remedy []advice.Command) {
 	if !v.Linear {
 		return nil
 	}
-	down := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	down := v.MemberStatesWhere(func(s view.MemberState) bool {
 		isBroken := MustRebuild(v, s) || slices.Contains(also, s.Host)
 		return !s.Alive && isBroken
 	})
-	answering := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive && MustRebuild(v, s) })
+	answering := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Alive && MustRebuild(v, s) })
 	var names []string
 	for _, s := range slices.Concat(down, answering) { // a member that answers cannot be removed while another is down
 		remedy = append(remedy, ClearHost(v, s, names...)...)
@@ -110,7 +110,7 @@ func withStopsFirst(remedy []advice.Command) []advice.Command {
 
 // StartStopped starts the members that could take the place of a slow one in the quorum.
 func StartStopped(v view.View) []advice.Command {
-	stopped := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	stopped := v.MemberStatesWhere(func(s view.MemberState) bool {
 		isStopped := s.Reachable && !s.Alive && !s.Unit.Runs()
 		canReturn := s.IsExpected(v) && !s.HasLostData()
 		return isStopped && canReturn

@@ -44,11 +44,11 @@ func Shorten(f *advice.Finding, v view.View) *plan.Refusal {
 
 // removedForGood returns the voters that some calls remove from hosts that are up, and do not add again.
 func removedForGood(v view.View, calls []advice.Command) []view.MemberState {
-	return view.MemberStatesWhere(v, func(s view.MemberState) bool {
+	return v.MemberStatesWhere(func(s view.MemberState) bool {
 		isCalled := func(target advice.TargetName) bool {
 			return slices.ContainsFunc(calls, func(a advice.Command) bool { return a.Calls(target) && a.Operand() == s.Host })
 		}
-		isVoter := s.Listed && !view.IsJoining(s.Member)
+		isVoter := s.Listed && !s.Member.IsJoining()
 		staysRemoved := isCalled(advice.TargetRemoveMember) && !isCalled(advice.TargetAddMember)
 		return isVoter && s.Reachable && staysRemoved
 	})

@@ -14,7 +14,7 @@ import (
 // owner of the CA's key can log in as root. It is a choice, because the password may only be
 // mistyped.
 func PasswordResetChoices(v view.View) advice.Choices {
-	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Report.Denied != "" })
+	members := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Report.Denied != "" })
 	if len(members) == 0 || !canIssueCertificate(v) {
 		return nil
 	}
@@ -43,7 +43,7 @@ func PasswordResetChoices(v view.View) advice.Choices {
 
 func canIssueCertificate(v view.View) bool {
 	hasCAKey := v.Admin.CA != "" && !v.Admin.External
-	return view.LayoutOn(v, view.AnyHost).TLS && hasCAKey
+	return v.LayoutOn(view.AnyHost).TLS && hasCAKey
 }
 
 func acceptsCertLogin(v view.View, host string) bool {
@@ -67,7 +67,7 @@ func resetByCertLogin(v view.View, host string) []advice.Command {
 
 func editAndRestart(v view.View, host, change string) []advice.Command {
 	return []advice.Command{
-		advice.RunOnHost(host, shell.Comment(shell.Join("vi", view.LayoutOn(v, host).Conf), change)),
-		advice.RunOnHost(host, shell.Join("systemctl", "restart", view.UnitName(v, host))),
+		advice.RunOnHost(host, shell.Comment(shell.Join("vi", v.LayoutOn(host).Conf), change)),
+		advice.RunOnHost(host, shell.Join("systemctl", "restart", v.UnitName(host))),
 	}
 }

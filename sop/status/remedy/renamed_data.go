@@ -15,7 +15,7 @@ import (
 func WithRenamedData(v view.View, f advice.Finding) advice.Finding {
 	var places []string
 	var renames []advice.Command
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		if renamed, found := renamedDataOf(v, s); found {
 			places = append(places, renamed+" on "+s.Host)
 			renames = append(renames, renameBack(s, renamed)...)
@@ -42,7 +42,7 @@ func WithRenamedData(v view.View, f advice.Finding) advice.Finding {
 // renamedDataOf returns the last directory such as member.bak of a member that has no data.
 func renamedDataOf(v view.View, s view.MemberState) (string, bool) {
 	dataDir := v.Spec(s.Host).DataDir
-	names := member.RenamedData(view.HostOrZero(v, s.Host).Facts.Dirs[dataDir])
+	names := member.RenamedData(v.HostOrZero(s.Host).Facts.Dirs[dataDir])
 	if s.Data != view.DataMissing || len(names) == 0 {
 		return "", false
 	}

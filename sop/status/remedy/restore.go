@@ -25,8 +25,8 @@ func onlyInMemory(v view.View, names []string) []string {
 func stopAll(v view.View) []advice.Command {
 	volatile := onlyInMemory(v, guard.ReachableHostNames(v))
 	runs := func(s view.MemberState) bool { return s.Unit.Runs() && !slices.Contains(volatile, s.Host) }
-	withoutData := view.MemberStatesWhere(v, func(s view.MemberState) bool { return runs(s) && s.HasLostData() })
-	withData := view.MemberStatesWhere(v, func(s view.MemberState) bool { return runs(s) && !s.HasLostData() })
+	withoutData := v.MemberStatesWhere(func(s view.MemberState) bool { return runs(s) && s.HasLostData() })
+	withData := v.MemberStatesWhere(func(s view.MemberState) bool { return runs(s) && !s.HasLostData() })
 	if len(volatile) == 0 {
 		return stopMembers(v, slices.Concat(withoutData, withData))
 	}
@@ -49,7 +49,7 @@ func stopMembers(v view.View, members []view.MemberState) []advice.Command {
 func stopCommand(v view.View, reason string, members ...view.MemberState) advice.Command {
 	stop := advice.Run(advice.TargetStopMember, view.JoinHosts(members))
 	for _, s := range members {
-		if view.MayBelongToOthers(v, s) {
+		if v.MayBelongToOthers(s) {
 			stop = stop.WithWaivers(reason, safeguard.OnHost(safeguard.OwnData, s.Host))
 		}
 	}
@@ -57,7 +57,7 @@ func stopCommand(v view.View, reason string, members ...view.MemberState) advice
 }
 
 func forgetGoneHosts(v view.View) []advice.Command {
-	if gone := view.GoneHosts(v); len(gone) > 0 {
+	if gone := v.GoneHosts(); len(gone) > 0 {
 		return []advice.Command{advice.Run(advice.TargetForgetHost, view.JoinHosts(gone))}
 	}
 	return nil
@@ -91,7 +91,7 @@ func canKeepLostHosts(v view.View) bool {
 func hostsOutOfControl(v view.View, file string) (strays, all []string) {
 	strays = health.StrayHosts(v)
 	all = slices.Clone(strays)
-	for _, s := range view.GoneHosts(v) {
+	for _, s := range v.GoneHosts() {
 		all = append(all, s.Host)
 	}
 	var peers []string
@@ -122,7 +122,7 @@ func hostsOutOfControl(v view.View, file string) (strays, all []string) {
 func createEmptyCluster(v view.View, hostsGone, dataLeft bool) advice.Command {
 	create := advice.Run(advice.TargetCreateCluster).WithValue(advice.FlagClean, "true")
 	hasEtcd := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return guard.MayHaveEtcd(v, h) })
-	enabled := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })
+	enabled := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })
 	if v.Admin.ClusterID != 0 && !hasEtcd && len(enabled) > 0 { // a cluster that was moved leaves no enabled unit
 		create = create.WithWaivers(health.MajorityLost, safeguard.MovedAway)
 	}

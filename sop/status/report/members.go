@@ -67,7 +67,7 @@ func memberStatus(v view.View, r census.Member, leader uint64) MemberStatus {
 		ms.Role = "learner"
 	case m.ID == leader:
 		ms.Role = "leader"
-	case view.IsPartitioned(v, m):
+	case v.IsPartitioned(m):
 		ms.Problem = "it has no leader although the others have one: it is partitioned from them"
 	}
 	return ms
@@ -78,12 +78,12 @@ func unitState(v view.View, name string) string {
 	switch {
 	case !ok:
 		return ""
-	case view.RefusesAccess(h):
+	case h.RefusesAccess():
 		return "not read"
 	case !h.Reachable():
 		return "unreachable"
 	}
-	u := h.Facts.Units[view.UnitName(v, name)]
+	u := h.Facts.Units[v.UnitName(name)]
 	switch {
 	case u.Load == "masked":
 		return "masked"

@@ -65,13 +65,13 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 		}
 		s := PostgresStatus{Name: name, Hosts: slices.Sorted(slices.Values(p.Hosts))}
 		for _, h := range s.Hosts {
-			s.addPatroni(v, p, view.HostOrZero(v, h), uses[h])
+			s.addPatroni(v, p, v.HostOrZero(h), uses[h])
 			if ip := step.VIPOf(v, h); ip != "" && !view.IsLoopback(ip) {
 				s.VIP = ip
 			}
 		}
 		s.addPrimary(p)
-		s.VIPHosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h string) bool { return !view.HasAddress(v, h, s.VIP) })
+		s.VIPHosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h string) bool { return !v.HasAddress(h, s.VIP) })
 		all = append(all, s)
 	}
 	return all
@@ -124,7 +124,7 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 	}
 	if !answers {
 		s.Unanswered = append(s.Unanswered, h.Name)
-		if obstacle, exists := view.RESTObstacleOf(v, h, view.ManagedPatroni(h)); obstacle.NeedsRoot {
+		if obstacle, exists := view.RESTObstacleOf(v, h, h.ManagedPatroni()); obstacle.NeedsRoot {
 			s.apiNeedsRoot = append(s.apiNeedsRoot, h.Name)
 		} else if exists {
 			s.apiUnusable = append(s.apiUnusable, h.Name)
@@ -148,7 +148,7 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 	if !m.LastSeen.IsZero() && m.Fresh(h.Facts.Clock, health.MaxPatroniSilence) {
 		s.reportsContact = true
 	}
-	page := h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")]
+	page := h.Facts.HTTP[v.PatroniRESTURL(h, "config")]
 	config := dcs.ParseConfig(page.Body)
 	switch {
 	case m.Failsafe:

@@ -65,7 +65,7 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	v = view.WithCaller(v, caller)
 	n := v.Votes()
 	s := Report{
-		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: view.SpareVoters(v),
+		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: v.SpareVoters(),
 		Quorum: n.HasQuorum() && v.Linear, Versions: v.Versions(), Alarms: v.Alarms(), Snapshot: v.Admin.Snapshot,
 	}
 	if id := v.ClusterID(); id != 0 {
@@ -76,15 +76,15 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 		s.Leader = v.HostOf(leader)
 	}
 	s.Members = memberStatuses(v, leader.ID)
-	for _, f := range view.InventoryWarnings(v) {
+	for _, f := range v.InventoryWarnings() {
 		s.Warnings = append(s.Warnings, f.String())
 	}
 	s.entries = entriesOf(diagnose.ApplyRules(v), v, caller)
 	s.Diagnoses = diagnosesOf(s.entries)
 	s.Findings, s.Copies = diagnose.RawFindings(v), copyStatuses(v)
-	s.lacksCredentials = view.FirstAuthRejection(v) != nil && !v.Exists()
+	s.lacksCredentials = v.FirstAuthRejection() != nil && !v.Exists()
 	s.isLockedOut = health.AdminHostLockedOut(v)
-	s.loginLacksQuorum = slices.ContainsFunc(view.MemberStates(v), view.MemberState.ReportsOnlyNoLeader)
+	s.loginLacksQuorum = slices.ContainsFunc(v.MemberStates(), view.MemberState.ReportsOnlyNoLeader)
 	s.Postgres = postgresStatuses(v)
 	s.uninspected = otherClusters(v, s.Postgres)
 	s.notes = postgresImpact(v, s.Postgres)

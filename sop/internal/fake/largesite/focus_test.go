@@ -41,8 +41,8 @@ func TestOtherScopesAreUnreadInALane(t *testing.T) {
 		v, err := lane.Observe(s.T.Context(), view.Scope{})
 		require.NoError(s.T, err)
 		require.Len(s.T, v.Hosts, 6, "the members, and its own hosts")
-		_, hasAllPauses := view.PausedScopes(v)
-		_, hasAllKeys := view.LiveScopes(v)
+		_, hasAllPauses := v.PausedScopes()
+		_, hasAllKeys := v.LiveScopes()
 		require.False(s.T, hasAllPauses || hasAllKeys)
 
 		own, _ := recovery.LiveScope(whole, prefixOf(s.Clusters[0]))

@@ -257,7 +257,7 @@ func TestPausesAreReadFromADistantEtcd(t *testing.T) {
 		op.EtcdLatency = 45 * time.Millisecond
 		v, err := op.Site.Observe(g.T.Context(), view.Scope{})
 		require.NoError(g.T, err)
-		scopes, wereRead := view.PausedScopes(observe.AddPausedScopes(g.T.Context(), op.Site, v))
+		scopes, wereRead := observe.AddPausedScopes(g.T.Context(), op.Site, v).PausedScopes()
 		require.True(g.T, wereRead)
 		require.Len(g.T, scopes, 300)
 	})

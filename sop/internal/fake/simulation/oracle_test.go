@@ -261,7 +261,7 @@ func (s *simulation) announceChoice(c advice.Choice) {
 // judgeLoss requires that each write that a command has taken from the hosts was given up, was saved
 // by the remedy, or was only on hosts that the user was asked about.
 func (s *simulation) judgeLoss(before holdings, p plan.Procedure, pl plan.Plan, asked []plan.Consent) {
-	if warned := func(h string) bool { return plan.WarnsOfLoss(pl, h) }; slices.ContainsFunc(fake.Hosts, warned) {
+	if warned := func(h string) bool { return pl.WarnsOfLoss(h) }; slices.ContainsFunc(fake.Hosts, warned) {
 		s.announce(before, warned)
 	}
 	unasked := before.on(func(h string) bool {

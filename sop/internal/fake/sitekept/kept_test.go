@@ -196,7 +196,7 @@ func settingsOf(g *fake.Rig, hosts []string) map[string]settings.Values {
 	require.NoError(g.T, err)
 	all := map[string]settings.Values{}
 	for _, name := range hosts {
-		c, err := view.SettingsOn(v, name)
+		c, err := v.SettingsOn(name)
 		require.NoError(g.T, err)
 		all[name] = without(settings.FirstStart, c.Values)
 	}

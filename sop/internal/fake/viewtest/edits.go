@@ -62,11 +62,11 @@ func FileOn(name, path string, file host.File) Change {
 // EditFile edits a file on a host. The settings of the next start follow.
 func EditFile(name, path string, edit func(f *host.File)) Change {
 	return func(v *view.View) {
-		file := view.HostOrZero(*v, name).Facts.Files[path]
+		file := v.HostOrZero(name).Facts.Files[path]
 		edit(&file)
 		FileOn(name, path, file)(v)
 		in := view.InstallationOn(*v, name)
-		in.Next, in.Problem = view.SettingsReaderOn(*v, name).Resolve()
+		in.Next, in.Problem = v.SettingsReaderOn(name).Resolve()
 	}
 }
 

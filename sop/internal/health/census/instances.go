@@ -92,7 +92,7 @@ func (r Instance) String() string {
 func Instances(v view.View) (rows []Instance) {
 	otherClusters := sync.OnceValue(func() []string { return plan.OtherClusterURLs(v) })
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
+		for _, i := range h.PatroniInstances() {
 			if h.Reachable() {
 				rows = append(rows, instanceRow(v, h, i, otherClusters))
 			}
@@ -105,7 +105,7 @@ func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherC
 	r := Instance{Host: h.Name, Config: i, File: fileCell(h, i), Process: absent("none")}
 	r.Store = storeCell(v, r, otherClusters)
 	r.Status, r.Answer = restCell(v, h, i)
-	r.State = view.InstanceState(v, h, i)
+	r.State = v.InstanceState(h, i)
 	r.Name = cmp.Or(r.Status.Name, i.Name)
 
 	if i.MainPID(h.Facts) != 0 || r.Answer.IsPresent() {
@@ -167,7 +167,7 @@ func storeCell(v view.View, r Instance, otherClusters func() []string) Cell {
 		return absent(i.Store)
 	case NamesCluster(v, r.Host, endpoints):
 		return present("this etcd")
-	case view.IsBehindProxy(view.HostOrZero(v, r.Host), i.Path):
+	case v.HostOrZero(r.Host).IsBehindProxy(i.Path):
 		return present("this etcd, through " + list)
 	case config.MeetsCluster(endpoints, otherClusters()):
 		return absent("the etcd at " + list)
@@ -193,7 +193,7 @@ func isAddressOf(v view.View, host, url string) bool {
 	if view.IsHostLocal(url) {
 		return false
 	}
-	facts, name := view.HostOrZero(v, host).Facts, view.HostOfURL(url)
+	facts, name := v.HostOrZero(host).Facts, view.HostOfURL(url)
 	own := append([]string{host, v.Spec(host).Addr, facts.System.Hostname}, facts.Addrs...)
 	isOwn := func(address string) bool { return slices.Contains(own, address) }
 	return isOwn(name) || slices.ContainsFunc(v.ResolvedAddresses[name], isOwn)
@@ -205,7 +205,7 @@ func restCell(v view.View, h view.HostView, i clients.PatroniInstance) (dcs.Repo
 	if err == nil {
 		return status, present(status.Role + ", " + status.State)
 	}
-	if view.IsNotListening(v, h, i) {
+	if v.IsNotListening(h, i) {
 		return status, absent("nothing listens at " + view.InstanceURL(v, h, i, ""))
 	}
 	return status, notRead(err.Error())

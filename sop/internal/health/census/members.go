@@ -30,7 +30,7 @@ type Member struct {
 
 // Members returns a row for each host of the inventory, and then for each other entry of the member list.
 func Members(v view.View) (rows []Member) {
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		rows = append(rows, MemberOf(v, s))
 	}
 	for _, m := range v.Members {
@@ -92,7 +92,7 @@ func (r Member) String() string {
 }
 
 func processCell(v view.View, s view.MemberState) Cell {
-	unit := view.UnitName(v, s.Host)
+	unit := v.UnitName(s.Host)
 	switch {
 	case !s.Reachable:
 		return unreadHost(v, s.Host)
@@ -134,7 +134,7 @@ func entryCell(v view.View, s view.MemberState) Cell {
 		return notRead("no quorum confirms it")
 	case !s.Listed:
 		return absent("no entry")
-	case view.IsJoining(s.Member):
+	case s.Member.IsJoining():
 		return absent(entry + ", which has not joined")
 	}
 	return present(entry)
@@ -172,7 +172,7 @@ func hasServed(v view.View, s view.MemberState) bool {
 	if v.Exists() {
 		return len(s.Member.ClientURLs) > 0
 	}
-	return view.HasServed(view.HostOrZero(v, s.Host).Facts.Journals[view.UnitName(v, s.Host)])
+	return view.HasServed(v.HostOrZero(s.Host).Facts.Journals[v.UnitName(s.Host)])
 }
 
 // hasUnusedData reports whether a member has no data, or only what it writes before it finds a leader.
@@ -207,7 +207,7 @@ func FormerAddresses(v view.View) (all []string) {
 		conf, _ := view.InstallationOn(v, h.Name).Configured() // one that cannot be read names none
 		initial = append(initial, conf.Initial...)
 	}
-	for _, s := range view.MemberStates(v) {
+	for _, s := range v.MemberStates() {
 		stored, _ := view.CopyOn(v, s.Host)
 		urls := slices.Clone(stored.OwnPeerURLs)
 		if s.Listed {

@@ -41,19 +41,19 @@ type clusterName struct{ pgCluster, scope, vip string }
 
 // clustersOf returns nothing for a Patroni that shares its host: the inventory and the VIP may be of another.
 func clustersOf(v view.View, r Instance) []clusterName {
-	h := view.HostOrZero(v, r.Host)
+	h := v.HostOrZero(r.Host)
 	usesThisEtcd := r.Process.IsPresent() && r.Store.IsPresent() && r.File.IsPresent()
-	if !usesThisEtcd || len(view.PatroniInstances(h)) > 1 {
+	if !usesThisEtcd || len(h.PatroniInstances()) > 1 {
 		return nil
 	}
-	if view.IsPigstyPostgres(v, r.Host) {
+	if v.IsPigstyPostgres(r.Host) {
 		pg, _ := v.Wanted.PostgresOn(r.Host)
 		return []clusterName{{pgCluster: pg.Cluster}}
 	}
 	names := []clusterName{{scope: r.Config.Scope}}
-	vipManager := view.ManagedClient(h, clients.VIPManager)
+	vipManager := h.ManagedClient(clients.VIPManager)
 	settings, err := config.ParseVIPManager(h.Facts.Files[vipManager.Path].Content)
-	if err == nil && view.RunsClient(h, vipManager) {
+	if err == nil && h.RunsClient(vipManager) {
 		names = append(names, clusterName{vip: settings.IP})
 	}
 	return names
@@ -102,7 +102,7 @@ func TriggerDifference(v view.View, h view.HostView, c clients.Client) string {
 		return ""
 	}
 	var leaderKeys, names []string
-	for _, i := range view.PatroniInstances(h) {
+	for _, i := range h.PatroniInstances() {
 		if i.Prefix == "" { // it may be the one that is watched
 			return ""
 		}

@@ -19,7 +19,7 @@ const leaderKey = viewtest.ScopePrefix + "leader"
 func inOtherNamespace(hosts ...string) func(*view.View) {
 	return func(v *view.View) {
 		for _, name := range hosts {
-			files := view.HostOrZero(*v, name).Facts.Files
+			files := v.HostOrZero(name).Facts.Files
 			content := bytes.Replace(files[config.PatroniPath].Content, []byte("/pg"), []byte("/db"), 1)
 			files[config.PatroniPath] = host.File{Exists: true, Content: content}
 		}
@@ -32,7 +32,7 @@ func vipManagers(key, value string, hosts ...string) func(*view.View) {
 	const file = "{ip: 10.0.0.2, netmask: 24, interface: eth0, trigger-key: %s, trigger-value: %s, dcs-endpoints: [x]}"
 	return func(v *view.View) {
 		for _, name := range hosts {
-			facts := view.HostOrZero(*v, name).Facts
+			facts := v.HostOrZero(name).Facts
 			facts.Files[config.VIPManagerPath] = host.File{Exists: true, Content: fmt.Appendf(nil, file, key, value)}
 			facts.Units[config.VIPManagerUnit] = host.Unit{Active: "active"}
 		}
@@ -66,7 +66,7 @@ func TestWhichPatroniHasOtherKeysThanItsCluster(t *testing.T) {
 
 func TestWhetherVIPManagerWatchesItsPatroni(t *testing.T) {
 	row := viewtest.Rows(t, func(v view.View) string {
-		return settingIn(TriggerDifference(v, view.HostOrZero(v, A), clients.Usual(clients.VIPManager)))
+		return settingIn(TriggerDifference(v, v.HostOrZero(A), clients.Usual(clients.VIPManager)))
 	})
 	right, other := vipManagers(leaderKey, "a", A), vipManagers("/pg/crm/leader", "a", A)
 	inContainer := func(v *view.View) {
