@@ -24,7 +24,7 @@ import (
 // Call its methods from one goroutine at a time. Its clients are safe for concurrent use,
 // also while Run is in progress.
 type Cluster struct {
-	executor   *Executor
+	Executor   *Executor
 	forwarders map[string]*rig.Forwarder   // by host
 	client     *clientv3.Client            // nil until there are members
 	injected   []*Injector                 // one for each call of Inject since the last Heal
@@ -48,7 +48,7 @@ func NewInspection(name string, check func(ctx context.Context, c *Cluster) erro
 
 // cluster connects to the cluster of an executor.
 func (ex *Executor) cluster() (*Cluster, error) {
-	c := &Cluster{executor: ex, forwarders: map[string]*rig.Forwarder{}}
+	c := &Cluster{Executor: ex, forwarders: map[string]*rig.Forwarder{}}
 	for _, name := range ex.Rig.Backend.Hosts() {
 		f, err := ex.Rig.ForwardClientPort(name)
 		if err != nil {
@@ -75,20 +75,20 @@ func (c *Cluster) Close(ctx context.Context) error {
 }
 
 // Members returns the hosts that are members according to the procedures that have succeeded.
-func (c *Cluster) Members() []string { return slices.Clone(c.executor.Members) }
+func (c *Cluster) Members() []string { return slices.Clone(c.Executor.Members) }
 
 // Spares returns the lab's other hosts, which can be added. Hosts that are clients in the
 // inventory are not among them.
 func (c *Cluster) Spares() []string {
 	taken := c.Members()
-	if g, err := c.executor.Rig.InventoryGroup(); err == nil {
+	if g, err := c.Executor.Rig.InventoryGroup(); err == nil {
 		taken = append(taken, g.Clients()...)
 	}
-	return slices.DeleteFunc(slices.Clone(c.executor.Rig.Backend.Hosts()), func(h string) bool { return slices.Contains(taken, h) })
+	return slices.DeleteFunc(slices.Clone(c.Executor.Rig.Backend.Hosts()), func(h string) bool { return slices.Contains(taken, h) })
 }
 
 // Leader returns the host of the leader. It waits up to 10 s for an election.
-func (c *Cluster) Leader(ctx context.Context) (string, error) { return c.executor.leader(ctx) }
+func (c *Cluster) Leader(ctx context.Context) (string, error) { return c.Executor.leader(ctx) }
 
 // Run runs etcdrill on the lab's admin host and waits for it, as in
 //
@@ -109,7 +109,7 @@ func (c *Cluster) Run(ctx context.Context, args ...string) (rig.Outcome, error) 
 }
 
 func (c *Cluster) run(ctx context.Context, words []string) (rig.Outcome, error) {
-	ex := c.executor
+	ex := c.Executor
 	args, strikes, err := splitFaults(words)
 	if err != nil {
 		return rig.Outcome{}, err

@@ -20,7 +20,7 @@ import (
 // keeps its port for the life of the cluster.
 func (c *Cluster) Endpoints() []string {
 	var urls []string
-	for _, h := range c.executor.Members {
+	for _, h := range c.Executor.Members {
 		if f := c.forwarders[h]; f != nil {
 			urls = append(urls, c.endpoint(f))
 		}
@@ -33,7 +33,7 @@ func (c *Cluster) Endpoints() []string {
 // it connects to those only. Such a client never leaves the lab, even if it follows the
 // URLs of the member list.
 func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
-	r := c.executor.Rig
+	r := c.Executor.Rig
 	config := clientv3.Config{DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
 	for _, h := range hosts {
 		f := c.forwarders[h]
@@ -65,7 +65,7 @@ func (c *Cluster) ClientConfig(hosts ...string) (clientv3.Config, error) {
 func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address)
 	for name, f := range c.forwarders {
-		if address == f.Listener.Addr().String() || c.executor.Rig.Address(host) == name {
+		if address == f.Listener.Addr().String() || c.Executor.Rig.Address(host) == name {
 			return f.Dial(ctx)
 		}
 	}
@@ -80,7 +80,7 @@ func (c *Cluster) Client() *clientv3.Client { return c.client }
 // connect makes the client, unless there is one or there is no member.
 func (c *Cluster) connect() error {
 	switch {
-	case len(c.executor.Members) == 0:
+	case len(c.Executor.Members) == 0:
 		return nil
 	case c.client != nil:
 		c.client.SetEndpoints(c.Endpoints()...)
@@ -104,7 +104,7 @@ func (c *Cluster) disconnect() (err error) {
 }
 
 func (c *Cluster) endpoint(f *rig.Forwarder) string {
-	if c.executor.Rig.PlainHTTP() {
+	if c.Executor.Rig.PlainHTTP() {
 		return "http://" + f.Listener.Addr().String()
 	}
 	return "https://" + f.Listener.Addr().String()

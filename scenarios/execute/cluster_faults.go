@@ -52,15 +52,15 @@ func (c *Cluster) heal(ctx context.Context, strikers ...*Injector) (err error) {
 	for _, k := range c.injected {
 		down = append(down, k.affectedHosts()...)
 	}
-	if len(healed) > 0 && len(c.executor.Members) > 0 {
-		c.executor.Rig.WaitForWrites(ctx, append(healed, c.executor.Members...), down)
+	if len(healed) > 0 && len(c.Executor.Members) > 0 {
+		c.Executor.Rig.WaitForWrites(ctx, append(healed, c.Executor.Members...), down)
 	}
 	return err
 }
 
 // newInjector prepares faults, and returns an error if the lab cannot inject one of them.
 func (c *Cluster) newInjector(strikes []scenario.Strike, subject string) (*Injector, error) {
-	ex := c.executor
+	ex := c.Executor
 	for _, k := range strikes {
 		for _, r := range k.Fault.Roles() {
 			if hosts := ex.Rig.Backend.Hosts(); !slices.Contains(fault.Roles(), r) && !slices.Contains(hosts, ex.Rig.Backend.Here(string(r))) {

@@ -38,11 +38,11 @@ type PlaySpec struct {
 	// Loopback makes each embedded lab one without namespaces; see embedded.Spec.
 	Loopback bool
 
-	handOver *handOver   // set by StartCluster
-	turn     *Turn       // a pointer, because PlaySpec has to stay comparable
-	fallback *sync.Mutex // see SetFallback
-	limit    string      // see AsFallback
-	userPath string      // PATH of the user's shell commands; empty is the system's
+	handOver     *handOver   // set by StartCluster
+	turn         *Turn       // see SetTurn
+	FallbackLock *sync.Mutex // allows a second run on the container lab, one at a time; nil forbids it
+	limit        string      // see AsFallback
+	UserPath     string      // PATH of the user's shell commands; empty is the system's
 }
 
 // labKind returns the kind of lab that the scenarios run on.
@@ -91,12 +91,12 @@ type Result struct {
 	Points   []moment.Moment   // the points that the procedure reached
 	Remains  map[string]string // the final state, for a sweep
 
-	lab        string // the kind of lab
-	voters     int    // at the start of the procedure
-	limit      string // see LimitOf
-	fallback   string // see FallbackOf
-	missedTurn bool   // see MissedTurn
-	stopping   []int  // see StoppingMoments
+	lab             string // the kind of lab
+	VotersAtStart   int    // at the start of the procedure
+	Limit           string // which limit of its lab has made it unknown; empty if none has
+	Fallback        string // why it ran on the container lab although the user had not chosen that
+	MissedTurn      bool   // a run with a Turn has ended before it got its scenario
+	StoppingMoments []int  // the numbers of the moments whose calls have stopped a member
 
 	failsOnlyStrictly bool
 }
@@ -116,7 +116,7 @@ type Struck struct {
 func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	began := time.Now()
 	sc = scenario.ExpandSwarm(sc, spec.Seed, FaultFilter(spec))
-	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labKind(), fallback: spec.fallbackNote()}
+	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labKind(), Fallback: spec.fallbackNote()}
 	end := func(v result.Verdict, format string, args ...any) Result {
 		r.Verdict, r.Seconds = v, result.Seconds(time.Since(began))
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
@@ -164,13 +164,13 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 		Limits: append(spec.limitsOf(sc), t.Limits...),
 		Phases: p.phases, Ended: p.finish, Postgres: sc.Start.Postgres,
 	})
-	r.Scenario, r.limit, r.stopping = p.sc, p.limit(), p.stoppingMoments()
-	r.missedTurn = p.spec.turn != nil
+	r.Scenario, r.Limit, r.StoppingMoments = p.sc, p.limit(), p.stoppingMoments()
+	r.MissedTurn = p.spec.turn != nil
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == result.Pass {
 		r.Verdict, r.Reasons = result.Infra, append(r.Reasons, err.Error())
 	}
-	r.Strikes, r.Points, r.Remains, r.voters = p.faultResults(r.Verdict), p.points(), p.remains, p.voters
+	r.Strikes, r.Points, r.Remains, r.VotersAtStart = p.faultResults(r.Verdict), p.points(), p.remains, p.voters
 	if r.Verdict == result.Pass && spec.Lean {
 		_ = os.Remove(filepath.Join(sum.Dir, result.HistoryFile)) // a failure only wastes space
 		_ = os.Remove(filepath.Join(sum.Dir, result.RunFile))     // useless without the history
@@ -231,7 +231,7 @@ func FailsOnlyStrictly(r Result) bool { return r.failsOnlyStrictly }
 
 // LimitedResult returns the result of a scenario that is not run, because it would meet a limit of its lab.
 func LimitedResult(spec PlaySpec, sc scenario.Scenario, limit string) Result {
-	return Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Unknown, Reasons: []string{limit}, lab: spec.labKind(), limit: limit}
+	return Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Unknown, Reasons: []string{limit}, lab: spec.labKind(), Limit: limit}
 }
 
 // SkippedResult returns the result of a scenario that is not run.

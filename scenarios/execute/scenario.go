@@ -114,7 +114,7 @@ func (p *scenarioRunner) prepareFaults(ex *Executor) (err error) {
 	if p.injector, err = ex.NewInjector(sc.Strikes, scenario.SubjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return err
 	}
-	ex.userPath = p.spec.userPath
+	ex.userPath = p.spec.UserPath
 	ex.script = scriptSettings{dir: sc.Dir, timeout: p.sc.ScriptTimeout, mayStop: sc.Ending.MayStop, injector: p.injector}
 	ex.script.isFallback = p.spec.limit != ""
 	ex.injectedFaults, ex.unreachable = p.injector.faults, p.injector.unreachable

@@ -32,8 +32,8 @@ type MachineSpec struct {
 // A Stand is a container lab on which scenarios run one after another. Containers are slow
 // to create, so they are reset between scenarios.
 type Stand struct {
-	lab  *container.Lab
-	path string
+	Containers *container.Lab
+	path       string
 	// stocked holds the hosts whose etcd version may differ from that of their image.
 	stocked map[string]bool
 	// last is the lab as the last scenario used it; nil before the first.
@@ -53,7 +53,7 @@ func NewStand(ctx context.Context, spec MachineSpec, machines []container.Machin
 	if err != nil {
 		return nil, fmt.Errorf("start the container lab: %w", err)
 	}
-	return &Stand{lab: lab, path: spec.Path, stocked: map[string]bool{}}, nil
+	return &Stand{Containers: lab, path: spec.Path, stocked: map[string]bool{}}, nil
 }
 
 // resetScript is a script that removes every trace of etcd from a host, whatever its state. Its
@@ -86,13 +86,13 @@ func (st *Stand) build(ctx context.Context, spec Spec) (*Rig, error) {
 	for _, h := range group.Hosts {
 		dirs = append(dirs, h.DataDir, h.WALDir)
 	}
-	info := st.lab.Info()
+	info := st.Containers.Info()
 	began := time.Now()
 	var used []string
 	offered := append(slices.Sorted(maps.Keys(spec.Versions)), image.DefaultEtcd)
 	var clearing sync.WaitGroup
 	errs := make([]error, len(info.Machines))
-	for i, m := range st.lab.Machines() {
+	for i, m := range st.Containers.Machines() {
 		plays := slices.Contains(hosts, m.Info().For)
 		if plays {
 			used = append(used, m.Host())
@@ -116,10 +116,10 @@ func (st *Stand) build(ctx context.Context, spec Spec) (*Rig, error) {
 			return nil, err
 		}
 	}
-	if _, err := st.lab.Furnish(spec.Inventory); err != nil {
+	if _, err := st.Containers.Furnish(spec.Inventory); err != nil {
 		return nil, err
 	}
-	if st.last, err = backend.OpenContainer(st.lab, used, began, st.path); err != nil {
+	if st.last, err = backend.OpenContainer(st.Containers, used, began, st.path); err != nil {
 		return nil, err
 	}
 	st.last.OpenTunnels(ctx)
@@ -149,7 +149,7 @@ func (st *Stand) resetHost(ctx context.Context, m *container.Machine, dirs []str
 func RemoveStand(ctx context.Context, st *Stand) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer stop()
-	return st.lab.Down(ctx)
+	return st.Containers.Down(ctx)
 }
 
 // NewStandFor makes the machines of one rig.

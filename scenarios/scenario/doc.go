@@ -8,6 +8,5 @@
 //	on_twin.go                         moving a scenario to a user's inventory
 //	swarm.go                           random faults from the seed
 //
-// Its types are public through aliases, so it reaches their private parts with functions (fields.go).
 // It may read inventories. It starts no lab and runs no command.
 package scenario

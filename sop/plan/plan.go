@@ -78,12 +78,19 @@ type Stage struct {
 // A Step makes at most one change in one place, and has a condition that shows when the
 // change has taken effect.
 type Step struct {
-	ID    StepID      // what it does, for programs
-	Title string      // what it does, for people; imperative and lower case: "promote to voter"
-	Host  string      // the host that it acts on; empty for the cluster or the admin host
-	Also  []string    // other hosts that its conditions need
+	// What it does.
+
+	ID    StepID // what it does, for programs
+	Title string // what it does, for people; imperative and lower case: "promote to voter"
+	Host  string // the host that it acts on; empty for the cluster or the admin host
+	Act   Act    // nil in a step that only waits
+	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
+	forClient string
+	tracker   Tracker // see Tracked
+
+	// When it may begin, and when it has ended.
+
 	Needs []Safeguard // must hold in a fresh View just before Act
-	Act   Act         // nil in a step that only waits
 	// Until is the condition that ends the step. If it already holds, the step is skipped. It
 	// is never nil.
 	Until Condition
@@ -91,28 +98,24 @@ type Step struct {
 	Patience Patience
 	// Longer is added to that timeout.
 	Longer time.Duration
+	// Rest ends a step without Act when this much time has passed since the run's last
+	// change, regardless of Until.
+	Rest time.Duration
 	// Etcd is set if the time is spent waiting for etcd and not for etcdrill.
 	Etcd bool
 	// Nudge is set if the Runner writes to the cluster while a step without Act waits. etcd
 	// does some things only after a write.
 	Nudge bool
-	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
-	// have it run in parallel, in order on each host.
-	Abreast bool
-	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
-	forClient string
+
+	// What is observed for it.
+
+	Also []string // other hosts that its conditions need
 	// reads are the facts that Until reads; see Reading.
 	reads []fact.Fact
-	// Together is set if the action takes effect immediately. Consecutive steps of one host
-	// that have it are sent as one batch.
-	Together bool
 	// Sees is the part of Host that Until depends on and that can change while the step
 	// waits; nil for the whole host. Safeguards always see the whole of Host. In a change of
 	// members or of the leader, it is also all that they see of the other members' hosts.
 	Sees *view.Glimpse
-	// Rest ends a step without Act when this much time has passed since the run's last
-	// change, regardless of Until.
-	Rest time.Duration
 	// Shake is set if its safeguards need TLS handshakes from Host.
 	Shake bool
 	// Hash is set if they need the members' hashes.
@@ -120,18 +123,23 @@ type Step struct {
 	// Try is set if they need a test start of the new etcd with Host's configuration.
 	Try bool
 
+	// Which steps run with it.
+
+	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
+	// have it run in parallel, in order on each host.
+	Abreast bool
+	// Together is set if the action takes effect immediately. Consecutive steps of one host
+	// that have it are sent as one batch.
+	Together bool
 	// PostgresCluster names the PostgreSQL cluster that the step belongs to; see runByCluster in package engine.
 	PostgresCluster string
 	// Prefix is that of the one Patroni scope whose keys the step reads; see ForScope.
 	Prefix string
 	// Independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
 	Independent bool
-	// IsPlaceholder is set if it stands for steps that cannot be planned without root; see UnknownWithoutRoot.
-	IsPlaceholder bool
-	// HasGeneratedContent is set if the file that it writes does not count for the digest; see WithGeneratedContent.
-	HasGeneratedContent bool
-	// OnlyIf says when the restart that a placeholder stands for is needed, if that is the exception.
-	OnlyIf string
+
+	// What follows from a failure.
+
 	// IsPrecaution is set if it only prepares Patroni for the changes of the procedure; see FirstChange.
 	IsPrecaution bool
 	// WasStopped is set on the stop of a Patroni that did not run when the plan was made.
@@ -140,9 +148,17 @@ type Step struct {
 	IfItFails string
 	// HasAlternative is set if the run plans again after a failure of the step; see HasFailed.
 	HasAlternative bool
+
+	// How a dry run and the digest treat it.
+
+	// IsPlaceholder is set if it stands for steps that cannot be planned without root; see UnknownWithoutRoot.
+	IsPlaceholder bool
+	// OnlyIf says when the restart that a placeholder stands for is needed, if that is the exception.
+	OnlyIf string
+	// HasGeneratedContent is set if the file that it writes does not count for the digest; see WithGeneratedContent.
+	HasGeneratedContent bool
 	// Activates is what it brings into effect besides its action; the engine sets it.
 	Activates Activation
-	tracker   Tracker // see Tracked
 }
 
 // ErrInterrupted means that a signal, or the loss of the terminal, stopped a run before its

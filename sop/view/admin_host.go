@@ -17,8 +17,20 @@ import (
 
 // An AdminView is the state that the admin host keeps next to the inventory.
 type AdminView struct {
+	// The cluster, as it was recorded.
+
 	// ClusterID is the ID that was recorded at the first contact; zero if there is none.
 	ClusterID uint64
+	// LastSeenCopy is how far the cluster was at the end of the last run.
+	LastSeenCopy      copies.Copy
+	RecordedAddresses []AddressChange // see KnownAddressChanges
+	LostHosts         []LostHost
+	// OnlyPatroniEvidence names what shows that the cluster has only Patroni's keys; empty if nothing does.
+	OnlyPatroniEvidence string
+
+	// The CA and the certificates.
+
+	PKIDir pki.Dir
 	// CA is the fingerprint of the CA in files/pki; empty if there is none. CAProblem says
 	// what is wrong with it.
 	CA, CAProblem string
@@ -26,16 +38,14 @@ type AdminView struct {
 	// Signer is only the certificate of the signing CA. CACert may also contain other trusted
 	// CAs.
 	Signer []byte
+	// External is set if files/pki has the CA's certificate but not its key.
+	External bool
 	// Rotation is the state of a CA rotation. RotationProblem says why it is unknown.
 	Rotation        pki.Rotation
 	RotationProblem string
 	// Behind are the other groups that use the CA in files/pki, by the rotation phase that
 	// they have not completed.
 	Behind map[Stride][]string
-	// Own are the TLS files that the user specified for connections to members.
-	Own OwnFiles
-	// External is set if files/pki has the CA's certificate but not its key.
-	External bool
 	// Issued are the PEM certificates in files/pki/etcd, by member name.
 	Issued map[string][]byte
 	// IssuedAt is when each of them was written.
@@ -44,11 +54,43 @@ type AdminView struct {
 	Unusable map[string]string
 	// KeySums are the SHA-256 sums of their keys, in hex.
 	KeySums map[string]string
+	// CertFiles are the certificate files in files/pki/etcd as they are, also those without a key.
+	CertFiles     map[string][]byte
+	RecordedCerts CertRecord
+
+	// etcdrill's own access.
+
+	// Own are the TLS files that the user specified for connections to members.
+	Own OwnFiles
+	// User is set if there are credentials for a cluster with authentication enabled.
+	User string
+	// Password is that of AdminView.User, used to check whether a client has the same one. It is
+	// never printed.
+	Password string
+	// Connections are the local addresses of etcdrill's own connections to members, as
+	// "address:port".
+	Connections []string
+
+	// Snapshots and restores.
+
 	// Snapshot is the newest verified snapshot; nil if there is none.
 	Snapshot *Saved
 	// Room is the bytes available for the next snapshot, including those of old snapshots that
 	// are deleted first; zero if unknown.
 	Room int64
+	// StateFreeBytes is the free space for Site.State, in bytes; zero if it is unknown.
+	StateFreeBytes int64
+	// Restoring is the last restore that was started on this admin host; nil if there was
+	// none.
+	Restoring *Restoring
+	// CanRestoreLocally is set if a member's data can be restored here: see Site.Etcdutl.
+	CanRestoreLocally bool
+	LastSeed          *Seed // nil if none is recorded
+	// RecordedLostAuth is the record of a replaced cluster's users; nil when there is none.
+	RecordedLostAuth *LostAuth
+
+	// Earlier runs.
+
 	// Removed are the hosts that earlier runs on this admin host removed, by name.
 	Removed map[string]time.Time
 	// Added are the hosts that earlier runs on this admin host began to add.
@@ -56,57 +98,34 @@ type AdminView struct {
 	// Begun are the procedures that were started earlier on this admin host, as they were
 	// typed.
 	Begun []string
-	// Connections are the local addresses of etcdrill's own connections to members, as
-	// "address:port".
-	Connections []string
-	// Debts are the hosts with a pending update of their endpoint lists.
-	Debts []string
-	// Clients records this admin host's changes to Patroni and vip-manager.
-	Clients ClientRecord
-	// User is set if there are credentials for a cluster with authentication enabled.
-	User string
-	// Binary is the etcd binary to install on hosts; nil if the inventory names none. Utility
-	// is the etcdutl next to it; nil if there is none.
-	Binary, Utility *Program
-	// Restoring is the last restore that was started on this admin host; nil if there was
-	// none.
-	Restoring *Restoring
-
-	PKIDir        pki.Dir
-	RecordedCerts CertRecord
-	// CertFiles are the certificate files in files/pki/etcd as they are, also those without a key.
-	CertFiles map[string][]byte
-	// LastSeenCopy is how far the cluster was at the end of the last run.
-	LastSeenCopy copies.Copy
 	// UnfinishedRun is the one from before this run; see journal.History.Unfinished.
 	UnfinishedRun UnfinishedRun
 	// UnfinishedRunbooks is set by diagnose.Examine.
 	UnfinishedRunbooks []UnfinishedRunbook
-	// JournalDamage describes the journals of earlier runs that cannot be read in full.
-	JournalDamage []string
-	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.
-	DepartingHosts map[string]string
 	// FailedRun is the last run, if it has failed; only package diagnose sets it.
 	FailedRun FailedRun
+	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
+	ActiveRun string
 	// StoppedCluster is when stopCluster began, if it has made the last change; only diagnose.Investigate sets it.
 	StoppedCluster time.Time
-	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
-	ActiveRun           string
+	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.
+	DepartingHosts map[string]string
+	// JournalDamage describes the journals of earlier runs that cannot be read in full.
+	JournalDamage []string
+
+	// The clients.
+
+	// Debts are the hosts with a pending update of their endpoint lists.
+	Debts []string
+	// Clients records this admin host's changes to Patroni and vip-manager.
+	Clients             ClientRecord
 	RecordedClientHosts []ClientHost
-	LostHosts           []LostHost
-	RecordedAddresses   []AddressChange // see KnownAddressChanges
-	// OnlyPatroniEvidence names what shows that the cluster has only Patroni's keys; empty if nothing does.
-	OnlyPatroniEvidence string
-	// Password is that of AdminView.User, used to check whether a client has the same one. It is
-	// never printed.
-	Password string
-	// RecordedLostAuth is the record of a replaced cluster's users; nil when there is none.
-	RecordedLostAuth *LostAuth
-	LastSeed         *Seed // nil if none is recorded
-	// CanRestoreLocally is set if a member's data can be restored here: see Site.Etcdutl.
-	CanRestoreLocally bool
-	// StateFreeBytes is the free space for Site.State, in bytes; zero if it is unknown.
-	StateFreeBytes int64
+
+	// The programs to install.
+
+	// Binary is the etcd binary to install on hosts; nil if the inventory names none. Utility
+	// is the etcdutl next to it; nil if there is none.
+	Binary, Utility *Program
 }
 
 // A Program is an executable on the admin host.

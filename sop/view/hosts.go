@@ -16,18 +16,25 @@ import (
 
 // A HostView is the observation of one host.
 type HostView struct {
-	Name    string
-	Problem string // why it could not be inspected; empty if it could
-	Facts   host.Facts
-	Taken   time.Time
+	// The observation.
+
+	Name         string
+	Problem      string // why it could not be inspected; empty if it could
+	LacksSudo    bool   // the Problem is that sudo has no valid password
+	LoggedIn     bool   // the Problem arose after the login: a program on the host failed
+	Facts        host.Facts
+	LastQuestion host.Question // the query of the observation at Taken
+	Taken        time.Time
 	// Glimpsed is the time of the last partial observation (see Glimpse); zero if there was
 	// none since Taken.
 	Glimpsed time.Time
 	// Skew is how far the host's clock is ahead of the admin host's.
 	Skew time.Duration
-	// Shakes are the results of TLS handshakes from this host: "" if the member accepted
-	// the certificate, or else the error text. Missing entries were not tested.
-	Shakes map[host.Handshake]string
+
+	// Its etcd.
+
+	FoundInstallation *Discovery     // the last one, also if the host is unreachable now; nil for a client
+	DefaultCluster    DefaultCluster // see DefaultClusterOn
 	// Listen is the address for etcd to listen on if the inventory lists the host by name;
 	// empty for all addresses.
 	Listen string
@@ -36,23 +43,24 @@ type HostView struct {
 	Log        *RaftLog
 	LogProblem string
 
-	// connections are the results of the last probes for Scope.Reach or Scope.Shake.
-	connections []Connection
+	// Its network.
 
-	FoundInstallation *Discovery       // the last one, also if the host is unreachable now; nil for a client
-	FoundClients      []clients.Client // see observe.findClients
-	DefaultCluster    DefaultCluster   // see DefaultClusterOn
-	LacksSudo         bool             // the Problem is that sudo has no valid password
-	LoggedIn          bool             // the Problem arose after the login: a program on the host failed
-	LastQuestion      host.Question    // the query of the observation at Taken
-	PacketFilters     []PacketFilter   // read only if a client cannot connect
-	Routes            []Route          // see observe.traceRoutes
+	// Shakes are the results of TLS handshakes from this host: "" if the member accepted
+	// the certificate, or else the error text. Missing entries were not tested.
+	Shakes map[host.Handshake]string
+	// connections are the results of the last probes for Scope.Reach or Scope.Shake.
+	connections   []Connection
+	PacketFilters []PacketFilter // read only if a client cannot connect
+	Routes        []Route        // see observe.traceRoutes
+
+	// Its clients, and PostgreSQL.
+
+	FoundClients []clients.Client // see observe.findClients
 	// InstalledPatronis has the versions by the file of each Patroni. Only status reads them, and only if they matter.
 	InstalledPatronis map[string]string
 	// PatroniClusterReadAt is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
 	// PatroniLastLoop is its last contact that was not for that page, by the host's clock.
 	PatroniClusterReadAt, PatroniLastLoop time.Time
-
 	// PostgresProcesses are by the file of their Patroni. An instance whose report settles its activity has none.
 	PostgresProcesses   map[string]activity.Processes
 	PostgresInspections map[string]host.Tried       // by data directory

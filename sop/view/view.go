@@ -18,7 +18,23 @@ import (
 // A View is one observation of a cluster. It is never updated: observe again for newer
 // facts.
 type View struct {
-	Taken time.Time
+	// The observation, and earlier ones.
+
+	Taken            time.Time
+	MembersQueriedAt time.Time // when the members were queried; before Taken if only hosts were inspected
+	// Before is an observation from at least a second earlier, which shows what has
+	// changed; nil at first.
+	Before *View
+	// FirstView is the first observation, which stands in for Before during the first second.
+	FirstView *View
+	Examined  bool // by diagnose.Examine, so the facts about links are current
+	// Focus is nil in a View of the whole site.
+	Focus *Focus
+	// Derived is nil in a View that was not observed; see Derive.
+	Derived *Derivations
+
+	// What is wanted.
+
 	// Wanted is the inventory's group, which is the desired state. Directories, ports, the
 	// scheme and further clients are those found on the hosts, as far as these were inspected.
 	Wanted inventory.Group
@@ -27,73 +43,66 @@ type View struct {
 	Newcomers []inventory.Host
 	// Inventory is the inventory file.
 	Inventory InventoryFile
+
+	// The members.
+
 	// Members is the member list. Linear is set if a quorum confirmed it just now;
 	// otherwise it comes from the member with the highest term.
 	Members []Member
 	Linear  bool
 	// Looks are the reports of the individual members, by endpoint.
 	Looks []Look
+	// Lags are how many entries each learner was behind in the last few observations.
+	Lags            map[uint64][]uint64
+	ObservedAuth    AuthStatus // see AuthEnabled
+	PasswordProblem string     // why the members' etcd.pass could not be used
+	// OwnRevisions changed only etcdrill's lock or its probes; see observe.Observer.FindOwnRevisions.
+	OwnRevisions []int64
+	ListedKeys   ListedKeys
+	OldMembers   OldMemberSearch // only diagnose.Examine sets it
+
+	// The hosts, and the data on them.
+
 	// Hosts are the observations of the hosts in the inventory's group, the hosts with
 	// endpoint lists, and the plan's subjects.
-	Hosts []HostView
-	// Admin is the state on the admin host.
-	Admin AdminView
-	// Lags are how many entries each learner was behind in the last few observations.
-	Lags map[uint64][]uint64
-	// Before is an observation from at least a second earlier, which shows what has
-	// changed; nil at first.
-	Before *View
-
-	clientProbes []ClientProbe // see ProbeClients
-	recovery     recoveryState
-
-	caller advice.Caller // see CallerOf
-
-	// FirstView is the first observation, which stands in for Before during the first second.
-	FirstView         *View
+	Hosts             []HostView
 	HostIndex         map[string]int                  // where each host is in Hosts; only a hint, since callers may change Hosts
 	Installations     map[string]*member.Installation // by host
 	ResolvedAddresses map[string][]string             // of the host names in the member list and in Patroni's files
-	LockCheck         func() error                    // see observe.Observer.beginLockCheck
-	MembersQueriedAt  time.Time                       // when the members were queried; before Taken if only hosts were inspected
-	ObservedAuth      AuthStatus                      // see AuthEnabled
-	PasswordProblem   string                          // why the members' etcd.pass could not be used
-	// WaivedSafeguards are the safeguards that the run waives, for plans that depend on them.
-	WaivedSafeguards []string
-	// Recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
-	Recovering bool
-	Founding   bool // see plan.ProcedureTraits.Founds
-	Restoring  bool // the procedure is a restore
-	// OwnRevisions changed only etcdrill's lock or its probes; see observe.Observer.FindOwnRevisions.
-	OwnRevisions []int64
 	// PublicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
 	PublicKeys map[string]crypto.PublicKey
-	// BadDonors says, by host, why this run could not make a snapshot of the data there.
-	BadDonors     map[string]string
-	Survey        *CopySurvey     // nil if the copies were not surveyed
-	SlowHosts     []string        // see observe.Observer.SlowHosts; only diagnose.Examine sets it
-	Examined      bool            // by diagnose.Examine, so the facts about links are current
-	OldMembers    OldMemberSearch // only diagnose.Examine sets it
-	ListedKeys    ListedKeys
-	DisabledRules DataRuleSet
+	SlowHosts  []string                // see observe.Observer.SlowHosts; only diagnose.Examine sets it
+	Survey     *CopySurvey             // nil if the copies were not surveyed
+	setAside   map[string][]host.Aside // see SetAsideIn
 
-	// See the functions with these names.
+	// PostgreSQL, and the other clients.
+
 	PatroniScopes     []PatroniScope
 	ReadsPostgresData bool
-
 	// OnlyRepairs is set if that data is read for a repair, which starts no cluster that was stopped on purpose.
 	OnlyRepairs bool
 	// SurvivingLeaderKeys are those of a member without a quorum, by prefix. One that it lacks is empty.
 	SurvivingLeaderKeys map[string]string
+	clientProbes        []ClientProbe // see ProbeClients
+	recovery            recoveryState
+
+	// The admin host, and the run.
+
+	// Admin is the state on the admin host.
+	Admin     AdminView
+	caller    advice.Caller // see CallerOf
+	LockCheck func() error  // see observe.Observer.beginLockCheck
+	// WaivedSafeguards are the safeguards that the run waives, for plans that depend on them.
+	WaivedSafeguards []string
+	// Recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
+	Recovering bool
+	Restoring  bool // the procedure is a restore
+	Founding   bool // see plan.ProcedureTraits.Founds
+	// BadDonors says, by host, why this run could not make a snapshot of the data there.
+	BadDonors map[string]string
 	// FailedAttempts are the steps of this run's earlier plans that have failed; see plan.HasFailed.
 	FailedAttempts map[Attempt]bool
-
-	// Focus is nil in a View of the whole site.
-	Focus *Focus
-	// Derived is nil in a View that was not observed; see Derive.
-	Derived *Derivations
-
-	setAside map[string][]host.Aside // see SetAsideIn
+	DisabledRules  DataRuleSet
 }
 
 // Spec returns a host's inventory entry, or the entry that it would have if it were added to

@@ -137,7 +137,7 @@ func surveyHosts(t *testing.T, c *execute.Cluster, hosts []string) []survey {
 		}
 		defer output.Close()
 		spec := rig.ShellSpec{Line: "ssh " + h + " sudo bash <survey.sh", Dir: dir, Stdout: output, Stderr: output}
-		p, err := execute.ExecutorOf(c).Rig.StartShell(t.Context(), spec)
+		p, err := c.Executor.Rig.StartShell(t.Context(), spec)
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
 	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
@@ -32,7 +31,7 @@ func TestInventoryInit(t *testing.T) {
 			c, err := runner.StartCluster(ctx, runner.SuiteSpec{PlaySpec: labtest.PlaySpec(t), Report: t.Output()}, scenario.Start{Layout: l.Name})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, c.Close(context.WithoutCancel(ctx))) }()
-			r := execute.ExecutorOf(c).Rig
+			r := c.Executor.Rig
 			run := func(status int, args ...string) rig.Outcome {
 				o, err := r.Command(ctx, rig.Command{Out: filepath.Join(t.TempDir(), "run"), Args: args})
 				require.NoError(t, err)

@@ -162,7 +162,7 @@ func (b *session) runOnContainers(ctx context.Context, latency time.Duration, pr
 		return sum, err
 	}
 	defer func() { err = errors.Join(err, rig.RemoveStand(ctx, r.Stand)) }()
-	info := rig.ContainersOf(r.Stand).Info()
+	info := r.Stand.Containers.Info()
 	links := &slowLinks{sshConfig: info.SSHConfig}
 	defer links.close()
 	return b.runOnLab(ctx, func(_ context.Context, ex *execute.Executor) ([]execute.Invocation, error) {

@@ -59,7 +59,7 @@ func (c *preparedCluster) Run(ctx context.Context, t search.Trial) search.Outcom
 	defer context.AfterFunc(ctx, c.cancel)()
 	c.next <- sc
 	<-c.ended
-	if execute.MissedTurn(c.result) && c.result.Verdict == result.Violation { // the set-up has failed, without any fault
+	if c.result.MissedTurn && c.result.Verdict == result.Violation { // the set-up has failed, without any fault
 		c.result.Verdict, c.result.Summary.Blamed = result.Unknown, nil
 	}
 	c.result.Scenario = sc

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/scenario/search"
@@ -43,7 +42,7 @@ func (x *exploration) coverage() (lines []string) {
 	if x.baseline.Verdict != result.Pass {
 		return nil
 	}
-	if note := execute.FallbackOf(x.baseline); note != "" {
+	if note := x.baseline.Fallback; note != "" {
 		lines = append(lines, "lab: "+note)
 	}
 	if steps := x.untriedSteps(); len(steps) > 0 {

@@ -62,7 +62,7 @@ func Explore(ctx context.Context, spec ExploreSpec) (_ result.Verdict, err error
 	} else {
 		x.search(ctx)
 	}
-	if x.mayChooseLab() && execute.LimitOf(x.baseline) != "" {
+	if x.mayChooseLab() && x.baseline.Limit != "" {
 		x.fallBack(ctx)
 	}
 	return x.verdict(), errors.Join(x.err, x.report())
@@ -85,12 +85,12 @@ func (x *exploration) useContainers(ctx context.Context) (err error) {
 
 // mayChooseLab reports whether the search may move to the container lab, because the user chose none.
 func (x *exploration) mayChooseLab() bool {
-	return execute.FallbackLock(x.PlaySpec) != nil && x.scenario.Lab == "" && x.Stand == nil
+	return x.PlaySpec.FallbackLock != nil && x.scenario.Lab == "" && x.Stand == nil
 }
 
 // fallBack starts the search again on the container lab.
 func (x *exploration) fallBack(ctx context.Context) {
-	limit := execute.LimitOf(x.baseline)
+	limit := x.baseline.Limit
 	x.progress("%s; trying the container lab", limit)
 	if err := x.useContainers(ctx); err != nil {
 		x.baseline = runner.WithoutFallback(x.baseline, err.Error())
@@ -127,7 +127,7 @@ func (x *exploration) prepare(ctx context.Context) error {
 	if err := errors.Join(runner.CheckShard(x.Shard), runner.ChooseLab(ctx, &x.ExploreSpec.SuiteSpec)); err != nil {
 		return err
 	}
-	execute.SetUserPath(&x.ExploreSpec.SuiteSpec.PlaySpec, x.Machines.Path)
+	x.ExploreSpec.SuiteSpec.PlaySpec.UserPath = x.Machines.Path
 	x.Lean = true
 	picked, _, err := runner.SelectScenarios(ctx, x.ExploreSpec.SuiteSpec)
 	if err != nil {
@@ -223,7 +223,7 @@ func (x *exploration) search(ctx context.Context) {
 func (x *exploration) plan(ctx context.Context) []search.Trial {
 	x.progress("running %s without faults, to learn its moments", x.Pattern)
 	spec := x.SuiteSpec
-	execute.SetFallback(&spec.PlaySpec, nil) // the whole search falls back instead
+	spec.PlaySpec.FallbackLock = nil // the whole search falls back instead
 	x.baseline = runner.RunOne(ctx, spec, x.setup, x.Seed)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && x.baseline.Verdict != result.Pass {
 		x.baseline.Verdict, x.baseline.Reasons = result.Unknown, []string{"the budget ended during this run"}

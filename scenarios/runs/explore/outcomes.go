@@ -26,7 +26,7 @@ func momentsOf(r execute.Result) []search.Moment {
 		moment.MemberAdded: search.AnyHost, moment.MemberStarted: search.Voter, moment.LearnerStarted: search.Learner, moment.Promoted: search.Voter, moment.MemberRemoved: search.AnyHost,
 	}
 	procedure, calls, held := scenario.ProcedureOf(r.Scenario.Procedure), moment.CallSteps(), hook.HeldCalls()
-	voters, counts := execute.VotersAtStart(r), moment.Counter{}
+	voters, counts := r.VotersAtStart, moment.Counter{}
 	all, hosts := []search.Moment{{Voters: voters}}, []string{""}
 	for _, m := range r.Points {
 		switch done := m.State == journal.Done; {
@@ -48,7 +48,7 @@ func momentsOf(r execute.Result) []search.Moment {
 			host = search.NoHost
 		}
 		next := search.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == moment.LearnerAdded, Host: host, Reply: held[m.StepID] != ""}
-		next.StopsMember = (at.Step == "ssh" || moment.IsTask(at.Step)) && slices.Contains(execute.StoppingMoments(r), m.N)
+		next.StopsMember = (at.Step == "ssh" || moment.IsTask(at.Step)) && slices.Contains(r.StoppingMoments, m.N)
 		switch last := &all[len(all)-1]; {
 		case again, repeatsCall(all, next.Step):
 		case m.StepID == moment.LearnerAdded && last.Step == moment.MemberAdded, m.StepID == moment.LearnerStarted && last.Step == moment.MemberStarted:

@@ -23,7 +23,7 @@ import (
 // play runs a scenario, and falls back to the container lab if it has to.
 func (spec SuiteSpec) play(ctx context.Context, sc scenario.Scenario, one execute.PlaySpec) execute.Result {
 	needsEmbedded := sc.Lab != "" || sc.Mutant != ""
-	mayFallBack := execute.FallbackLock(one) != nil && one.Stand == nil && !needsEmbedded
+	mayFallBack := one.FallbackLock != nil && one.Stand == nil && !needsEmbedded
 	if mayFallBack && execute.CallsAnsible(sc) {
 		r, err := spec.playOnContainers(ctx, sc, execute.AnsibleLimit, one)
 		if err != nil {
@@ -32,8 +32,8 @@ func (spec SuiteSpec) play(ctx context.Context, sc scenario.Scenario, one execut
 		return r
 	}
 	r := execute.Play(ctx, sc, one)
-	limit := execute.LimitOf(r)
-	if limit == "" || !mayFallBack || execute.MissedTurn(r) || ctx.Err() != nil {
+	limit := r.Limit
+	if limit == "" || !mayFallBack || r.MissedTurn || ctx.Err() != nil {
 		return r
 	}
 	again, err := spec.playOnContainers(ctx, r.Scenario, limit, one)
@@ -47,7 +47,7 @@ func (spec SuiteSpec) play(ctx context.Context, sc scenario.Scenario, one execut
 // playOnContainers returns an error if the container lab cannot run the scenario.
 func (spec SuiteSpec) playOnContainers(ctx context.Context, sc scenario.Scenario, limit string, one execute.PlaySpec) (execute.Result, error) {
 	report := cmp.Or[io.Writer](spec.Report, io.Discard)
-	lock := execute.FallbackLock(one)
+	lock := one.FallbackLock
 	lock.Lock()
 	defer lock.Unlock()
 	fmt.Fprintf(report, "%s: %s; trying the container lab\n", sc.Name, limit)
@@ -67,6 +67,6 @@ func (spec SuiteSpec) playOnContainers(ctx context.Context, sc scenario.Scenario
 
 // WithoutFallback gives a result that is unknown the reason why the container lab did not decide.
 func WithoutFallback(r execute.Result, why string) execute.Result {
-	r.Reasons = []string{execute.LimitOf(r), "the container lab cannot run the scenario: " + why}
+	r.Reasons = []string{r.Limit, "the container lab cannot run the scenario: " + why}
 	return r
 }

@@ -27,7 +27,7 @@ func TestAnsibleSkipsTheEmbeddedLab(t *testing.T) {
 	}
 	require.False(t, execute.CallsAnsible(script("./plain.sh")))
 	var one execute.PlaySpec
-	execute.SetFallback(&one, &sync.Mutex{})
+	one.FallbackLock = &sync.Mutex{}
 	for _, line := range []string{"ansible-playbook site.yml", "A=1 ansible etcd -m ping", "./wrapper.sh", "./etcd.yml"} {
 		r := SuiteSpec{}.play(t.Context(), script(line), one) // this spec cannot create any lab
 		require.Equal(t, result.Unknown, r.Verdict, line)

@@ -61,7 +61,7 @@ func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 		if r.Dir != "" {
 			c.Properties = append(c.Properties, junitProperty{"kept", r.Dir})
 		}
-		if note := execute.FallbackOf(r); note != "" {
+		if note := r.Fallback; note != "" {
 			c.Properties = append(c.Properties, junitProperty{"lab", Clean(note)})
 		}
 		// GitLab shows no property, and Jenkins only with an option. Some systems show only the
@@ -98,7 +98,7 @@ func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 
 // reproduction returns the lines that a reader needs to run a scenario again.
 func reproduction(r execute.Result, prefix string) string {
-	lab := cmp.Or(execute.FallbackOf(r), execute.LabOf(r))
+	lab := cmp.Or(r.Fallback, execute.LabOf(r))
 	text := fmt.Sprintf("seed: %d\nlab: %s\nagain: %s\n", r.Seed, lab, execute.RerunCommand(r, prefix))
 	if r.Dir != "" {
 		text += "run directory: " + r.Dir + "\n"

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 )
@@ -32,7 +31,7 @@ func (res *SuiteResult) markdown(spec SuiteSpec) string {
 			if warnings := result.WarningLines(&r.Summary); verdict == result.Pass && len(warnings) > 0 {
 				note = "warning: " + strings.Join(warnings, "; ")
 			}
-			if lab := execute.FallbackOf(r); lab != "" {
+			if lab := r.Fallback; lab != "" {
 				note = strings.TrimPrefix(note+"; lab: "+lab, "; ")
 			}
 			fmt.Fprintf(&table, "| %s | %s | %s | %.0f s | %s |\n", verdict, MarkdownText(r.Scenario.Name), load, r.Seconds, MarkdownText(wording.Clip(note, 200)))

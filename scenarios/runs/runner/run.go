@@ -82,7 +82,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	if err := ChooseLab(ctx, &spec); err != nil {
 		return SuiteResult{}, err
 	}
-	execute.SetUserPath(&spec.PlaySpec, spec.Machines.Path)
+	spec.PlaySpec.UserPath = spec.Machines.Path
 	if err := CheckShard(spec.Shard); err != nil {
 		return SuiteResult{}, err
 	}
@@ -141,7 +141,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 // container lab.
 func ChooseLab(ctx context.Context, spec *SuiteSpec) (err error) {
 	if spec.Lab == "" && !spec.Loopback {
-		execute.SetFallback(&spec.PlaySpec, &sync.Mutex{})
+		spec.PlaySpec.FallbackLock = &sync.Mutex{}
 	}
 	if spec.Loopback {
 		spec.Lab = cmp.Or(spec.Lab, rig.LoopbackLab)

@@ -14,7 +14,7 @@ import (
 // resultLine formats a result in one line.
 func resultLine(r execute.Result) string {
 	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
-	if execute.FallbackOf(r) != "" {
+	if r.Fallback != "" {
 		s += " (container lab)"
 	}
 	if why := FirstReason(r); why != "" {
@@ -43,7 +43,7 @@ func FirstReason(r execute.Result) string {
 
 // fallbackText is the line that says why a scenario ran on the container lab, or "".
 func fallbackText(r execute.Result) string {
-	if note := execute.FallbackOf(r); note != "" {
+	if note := r.Fallback; note != "" {
 		return result.Indented("lab: ", note)
 	}
 	return ""

@@ -52,7 +52,7 @@ func (spec StorySpec) invocations(ex *execute.Executor, st *rig.Stand) []execute
 				if c.Etcd != spec.Tale.Etcd {
 					ex.VersionRange = spec.Tale.Etcd + " to " + c.Etcd
 				}
-				dir, err := rig.ContainersOf(st).Programs(ctx, c.Etcd, spec.Report)
+				dir, err := st.Containers.Programs(ctx, c.Etcd, spec.Report)
 				if err != nil {
 					return err
 				}

@@ -1,13 +1,5 @@
 package rig
 
-import "github.com/etcdrill/etcdrill/lab/container"
-
-// Stand and MachineSpec are public, so other packages reach their private fields through these
-// functions.
-
-// ContainersOf returns the lab of a stand.
-func ContainersOf(st *Stand) *container.Lab { return st.lab }
-
 // BehindGate returns a spec whose containers are reached as on macOS, for tests.
 func BehindGate(spec MachineSpec) MachineSpec {
 	spec.gate = true
