@@ -115,7 +115,8 @@ func (p Program) check(ctx context.Context, c command.Call) error {
 		[]string{".ci/race", "all"},
 		goTest("./sop/...", "./cmd/...", "./internal/..."),
 		goTest("./sop/engine", "./sop/procedure", "./sop/internal/step", "-sweep.points=3", "-sweep.seed=0"),
-		goTest("./scenarios", "./scenarios/internal/..."),
+		goTest("./scenarios", "./scenarios/execute/...", "./scenarios/internal/...", "./scenarios/judge/...", "./scenarios/moment/...",
+			"./scenarios/result/...", "./scenarios/rig/...", "./scenarios/runs/...", "./scenarios/scenario/..."),
 		goTest("-p=1", "./scenarios/e2e/..."), // each fills the machine with labs
 		goTest("./scenarios/e2e/containers", "-run=^TestStory$", "-stories"),
 		[]string{"go", "tool", "mage", "scenario:run", "smoke"},

@@ -44,6 +44,17 @@ func Pages(t *testing.T) []string {
 	return slices.DeleteFunc(Files(t), func(name string) bool { return path.Ext(name) != ".md" || strings.Contains(name, "testdata/") })
 }
 
+// LayerSources returns the ProductSources of the packages that plan and run procedures.
+func LayerSources(t *testing.T) (paths []string) {
+	t.Helper()
+	for _, dir := range []string{
+		"advice", "engine", "internal", "observe", "output", "plan", "procedure", "state", "status", "target", "view",
+	} {
+		paths = append(paths, ProductSources(t, "sop/"+dir)...)
+	}
+	return paths
+}
+
 // ProductSources returns the absolute paths of the Go files below a directory, which is relative to Root.
 // It leaves out tests and their fakes.
 func ProductSources(t *testing.T, dir string) (paths []string) {

@@ -246,7 +246,7 @@ func TestEverythingHasHelp(t *testing.T) {
 
 // TestWaivable checks that Waivable lists exactly the safeguards that are passed to plan.Waivable.
 func TestWaivable(t *testing.T) {
-	paths := slices.Concat(repository.ProductSources(t, "sop/internal"), repository.ProductSources(t, "sop/runbook"))
+	paths := slices.Concat(repository.LayerSources(t), repository.ProductSources(t, "sop/runbook"))
 	isForTeams := func(path string) bool { return strings.HasSuffix(path, "runbook/checks.go") } // they declare their own risks
 	paths = slices.DeleteFunc(paths, isForTeams)
 	functions := map[string]ast.Node{}

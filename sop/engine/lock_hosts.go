@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -119,6 +121,27 @@ func unlockStaleHosts(ctx context.Context, s *observe.Observer, v view.View, for
 		_ = h.Do(ctx, host.Release{Token: claimToken(former)})
 		stop()
 	}
+}
+
+// unlockAfterForeignRepair releases the host locks of a repair that this run has finished for another admin host.
+// They would refuse the next repair. Only a run without a quorum takes them, and this one holds the cluster's lock.
+func (r *run) unlockAfterForeignRepair(ctx context.Context) {
+	l := r.observer.Run().Lock.Load()
+	liftsFence := func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart }
+	if l == nil || len(l.LockedHosts) > 0 || !slices.ContainsFunc(r.plan.Steps(), liftsFence) {
+		return
+	}
+	release := func(name string) error {
+		ctx, stop := context.WithTimeout(ctx, r.observer.Deadlines[plan.Looking])
+		defer stop()
+		facts, err := r.observer.QueryHost(ctx, r.view, name, host.Question{Files: []string{host.LockPath}})
+		token, _, _ := strings.Cut(string(facts.Files[host.LockPath].Content), "\n")
+		if err != nil || token == "" {
+			return err
+		}
+		return ApplyOnHost(ctx, r.observer, name, host.Release{Token: token}, r.view)
+	}
+	_ = parallel.FirstError(guard.ReachableHostNames(r.view), release) // a refusal says how to remove a lock that stays
 }
 
 func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, hosts []string) error {

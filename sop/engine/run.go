@@ -372,6 +372,7 @@ func (r *run) finish(ctx context.Context) error {
 	if !r.plan.ReadOnly {
 		r.forgetAbandonedRestore()
 		forgetReturnedHosts(r.view)
+		r.unlockAfterForeignRepair(ctx)
 	}
 	if failed := r.observer.StateDir().RecordProgress(r.view); failed != nil {
 		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {

@@ -255,7 +255,7 @@ func TestCommandsHaveTheValuesOfAnUnusualLayout(t *testing.T) {
 // This covers the refusals and remedies that no state of the test above brings about.
 func TestAdviceInTheSourceHasNoValueOfALayout(t *testing.T) {
 	t.Parallel()
-	paths := repository.ProductSources(t, "sop/internal")
+	paths := repository.LayerSources(t)
 	var checked int
 	for _, path := range paths {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)

@@ -140,7 +140,7 @@ func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Paused) {
 		announce(pl, v, alreadyPausedWarning(s.Name()))
 	}
 	if !recovery.AcceptsWrites(v) {
-		announce(pl, v, advice.Notef("etcd cannot store a pause now, so instances of %s are fenced instead",
+		announce(pl, v, advice.Notef("etcd cannot store a pause now, so instances of %s will be fenced instead",
 			s.Name()).In(s.Name()))
 		return
 	}

@@ -56,7 +56,8 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 
 	returns := recovery.Returns(v, repairBy(p, pl, v))
 	resume := p.returnPrimaries(&pl, v, returns)
-	addPostgresStage(&pl, v, resume, step.FinishReconnect(v, len(resume) > 0))
+	endsPause := len(recovery.PausedScopes(v)) > 0 || slices.ContainsFunc(returns, recovery.Return.Resumes)
+	addPostgresStage(&pl, v, resume, step.FinishReconnect(v, endsPause && len(resume) > 0))
 	if len(resume) > 0 {
 		warnOfStoppedPatronis(&pl, v, returns...)
 	}

@@ -25,7 +25,7 @@ func checkPlanIdentified(t testing.TB, p plan.Plan) {
 
 func inspectSources(t *testing.T, visit func(at token.Position, n ast.Node)) {
 	t.Helper()
-	names := repository.ProductSources(t, "sop/internal")
+	names := repository.LayerSources(t)
 	files := token.NewFileSet()
 	for _, name := range names {
 		f, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)

@@ -50,7 +50,7 @@ func TestMutantsAreToBeCaught(t *testing.T) {
 // Every safeguard that a mutant disables by name still exists.
 func TestMutantsForgetWhatThereIs(t *testing.T) {
 	var source strings.Builder
-	files := repository.ProductSources(t, "sop/internal")
+	files := repository.LayerSources(t)
 	for _, name := range files {
 		b, err := os.ReadFile(name)
 		require.NoError(t, err)

@@ -213,6 +213,8 @@ func (m *Machine) File(p string) host.File {
 	switch {
 	case n == nil && p == config.BinaryPath && m.Version != "": // a program's content is its version
 		return host.File{Exists: true, Content: []byte(m.Version)}
+	case p == host.LockPath && m.Claim.Token != "":
+		return host.File{Exists: true, Content: []byte(m.Claim.Token + "\n" + m.Claim.Owner + "\n")}
 	case n == nil && m.Programs[p] != "":
 		return host.File{Exists: true, Content: []byte(m.Programs[p])}
 	case n == nil || n.dir:

@@ -196,8 +196,8 @@ func (r Return) DescribeFences() (lines []string) {
 			lines = append(lines, how+": "+joinInstances(instances))
 		}
 	}
-	add(r.Tag, "fenced with the tag nofailover")
-	add(r.Stop, "fenced by a stop of Patroni, which also ends reads")
+	add(r.Tag, "to be fenced with the tag nofailover")
+	add(r.Stop, "to be fenced by a stop of Patroni, which also ends reads")
 	add(r.Unfenced, "cannot be fenced")
 	return lines
 }

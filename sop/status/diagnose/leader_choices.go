@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -44,6 +45,12 @@ func (s siteClients) postgresCluster(p health.PostgresView) (pg postgresCluster)
 
 func (s siteClients) instanceOf(c siteClient) recovery.Instance {
 	return recovery.ReadInstance(s.view, c.host, c.row.Config)
+}
+
+// isFenced reports whether only replicas run, and each has a fence.
+func (pg postgresCluster) isFenced() bool {
+	lacksFence := func(c siteClient) bool { return !pg.site.instanceOf(c).Fence.Exists() }
+	return len(pg.primaries) == 0 && len(pg.replicas) > 0 && !slices.ContainsFunc(pg.replicas, lacksFence)
 }
 
 // adviseByRule replaces the choices if one instance is known to have all rows. Otherwise it names the doubt.
@@ -110,6 +117,14 @@ func (pg postgresCluster) failoverChoices() advice.Choices {
 	}
 	if len(pg.down) > 0 {
 		choice.OnlyIf = "PostgreSQL on " + joinClientHosts(pg.down) + " is stopped and stays so, and no other runs as a primary"
+	}
+	if pg.site.instanceOf(best).Fence.Exists() { // patronictl finds no candidate
+		var givenUp []string
+		for _, c := range pg.down {
+			givenUp = append(givenUp, c.host.Name)
+		}
+		waivers := advice.WaiversPerHost(safeguard.PostgresLeader, givenUp)
+		choice.Commands = []advice.Command{startCluster().WithWaivers("fail-over", waivers...)}
 	}
 	return advice.Choices{choice}
 }

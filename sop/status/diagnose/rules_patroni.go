@@ -120,6 +120,9 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 		}
 		// If all instances are stopped under a pause, nothing here shows which one to start.
 		pg := clientsOf(v).postgresCluster(p)
+		if pg.isFenced() {
+			f.Cause = advice.KnownCause("Each running replica is fenced, so Patroni promotes none.")
+		}
 		hasChoices := !isPaused || len(pg.primaries)+len(pg.replicas) > 0
 		if hasChoices && !isDecided {
 			f.Advise(append(pg.repairChoices(), pg.failoverChoices()...))

@@ -102,7 +102,8 @@ func readUnprovenInstances(ctx context.Context, s *observe.Observer, v view.View
 func divergedInstances(v view.View, wanted recovery.Divergence) (all []advice.Finding) {
 	for _, i := range unprovenInstances(v) {
 		d, primary := recovery.DivergenceOf(v, i)
-		if d != wanted {
+		isKeptSafe := d == recovery.Diverged && i.IsExcluded() // postgres-excluded says how to keep its rows
+		if d != wanted || isKeptSafe {
 			continue
 		}
 		f := advice.Finding{Host: i.Host, Message: fmt.Sprintf("%s has WAL that the primary %s lacks", i, primary)}

@@ -2,12 +2,15 @@ package diagnose
 
 import (
 	"fmt"
+	"path"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -79,6 +82,28 @@ func uncheckedInstancesBesidePrimary(v view.View) (all []advice.Finding) {
 			adviseCopy(v, &f, i)
 		}
 		all = append(all, f)
+	}
+	return append(all, unreadLaggards(v)...)
+}
+
+// unreadLaggards finds the replicas that have stayed on an earlier timeline, and whose WAL only root can compare.
+// That is how a former primary looks whose rewind has failed.
+func unreadLaggards(v view.View) (all []advice.Finding) {
+	for _, i := range unprovenInstances(v) {
+		hidden := view.CheckReadableOn(v, i.Host, i.Config.Path, path.Join(i.Config.DataDir, pgdata.ControlFile))
+		if hidden == nil || !i.Runs() || !failsToFollow(v, i) {
+			continue
+		}
+		isOnLaterTimeline := func(other recovery.Instance) bool {
+			return other.State().LeadsUnderPatroni() && other.Status.Timeline > i.Status.Timeline
+		}
+		if i.Status.Timeline > 0 && slices.ContainsFunc(recovery.Siblings(v, i), isOnLaterTimeline) {
+			f := advice.Finding{Host: i.Host, Message: fmt.Sprintf("%s does not stream, and is on an earlier timeline "+
+				"than the primary; whether it has rows that the primary lacks was not checked (that needs root)", i)}
+			f.Cause = advice.KnownCause("A former primary that was not rewound has other rows than the primary.")
+			f.Advise(advice.Do(advice.StatusAsRoot()))
+			all = append(all, f)
+		}
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package diagnose_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 )
 
 // failOver stops the primary's Patroni, and promotes the replica. It returns the former primary.
@@ -203,6 +205,28 @@ func TestStatusTriesARead(t *testing.T) {
 			c.failRequests(err, "get")
 			r, _ := c.checkedReport()
 			require.Contains(t, r.Text(), "Needs action: "+id)
+		})
+	}
+}
+
+func TestReplicaOnAnEarlierTimelineFailsTheCheckWithoutRoot(t *testing.T) {
+	for timelinesBehind, fails := range []bool{false, true} {
+		inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+			former := c.failOver(pg)
+			former.StartPatroni()
+			time.Sleep(time.Minute)
+			former.Patroni.Behind = timelinesBehind
+			c.amend(func(_ string, _ host.Question, f *host.Facts) {
+				for url, reply := range f.HTTP {
+					reply.Body = bytes.Replace(reply.Body, []byte(`"replication_state":"streaming"`), []byte(`"replication_state":""`), 1)
+					f.HTTP[url] = reply
+				}
+				if _, asked := f.Files["/pg/data/"+pgdata.ControlFile]; asked {
+					f.Files["/pg/data/"+pgdata.ControlFile] = host.File{Exists: true, Problem: "Permission denied"}
+				}
+			}, former.Name)
+			r, _ := c.checkedReport()
+			require.Equal(t, fails, strings.Contains(r.Text(), "postgres-not-checked"), r.Text())
 		})
 	}
 }
