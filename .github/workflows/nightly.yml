@@ -60,7 +60,7 @@ jobs:
           - ./scenarios/e2e/containers -run TestReadOnlyCommands -every-pair # dry runs, on each mix of versions
           - ./cmd/targets -run TestKillCustom -both-sweeps # the tutorial's runbooks, killed at each step
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
-          - ./sop/internal/{step,engine,procedure,status/diagnose} -exhaustive # every kill point, on fakes
+          - ./sop/{internal/step,engine,procedure,status/diagnose} -exhaustive # every kill point, on fakes
           - ./sop/internal/fake/simulation -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes
     runs-on: ubuntu-24.04
     timeout-minutes: 360
@@ -102,7 +102,7 @@ jobs:
       - name: Test
         run: >-
           sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
-          go test ./scenarios/internal/runs/pghistory -v -count=1 -timeout=140m -run TestHistories
+          go test ./scenarios/runs/pghistory -v -count=1 -timeout=140m -run TestHistories
           -history.seed=${{ github.run_id }}00 -history.seeds=36 -history.keep="$PWD/histories"
       - name: Make the logs readable
         if: failure()

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Check is a condition with a name, for Require and WaitFor. Write your own like this:
@@ -120,8 +120,8 @@ func checkInstances(v view.View, name string, isRight func(activity.State) bool)
 	if _, err := view.HostFacts(v, name); err != nil {
 		return err
 	}
-	for _, instance := range view.PatroniInstances(h) {
-		if state := view.InstanceState(v, h, instance); !isRight(state) {
+	for _, instance := range h.PatroniInstances() {
+		if state := v.InstanceState(h, instance); !isRight(state) {
 			return fmt.Errorf("the instance of %s on %s is %s", cmp.Or(instance.Scope, "PostgreSQL"), name, state.Describe())
 		}
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/command"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const (
@@ -142,7 +142,7 @@ func (r *Runbook) WaitFor(c Check) *Step {
 			if e.isRehearsal && c.Prefix != "" {
 				return nil
 			}
-			if name := c.observedHost(); name != "" && view.HostOrZero(v, name).Taken.Before(e.changedAt) {
+			if name := c.observedHost(); name != "" && v.HostOrZero(name).Taken.Before(e.changedAt) {
 				return fmt.Errorf("%s has not been inspected since the last step", name)
 			}
 			return e.evaluate(c, v)

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // The outline is the plan of the whole runbook. It is shown, reviewed and confirmed, and its safeguards decide
@@ -44,7 +43,7 @@ func (e *execution) Outline(decisive plan.Plan, v view.View) plan.Plan {
 	}
 	pl := decisive
 	pl.Stages, pl.ReadOnly = nil, false
-	pl.Stamp = step.Stamp(e.call.Began)
+	pl.Stamp = plan.Stamp(e.call.Began)
 	if e.leftStopped != "" {
 		pl.Stages = append(pl.Stages, laterStage(plan.StepStart, "start etcd on "+e.leftStopped))
 	}
@@ -132,7 +131,7 @@ func (e *execution) addPart(pl *plan.Plan, p *part, v view.View) {
 			pl.Stages = append(pl.Stages, planned.Stages...)
 			isLeftOut := func(need plan.Safeguard) bool { return need.Name != safeguard.SharedHost }
 			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(planned.Needs, isLeftOut))
-			plan.Warn(pl, v, plan.NotesOf(planned)...)
+			plan.Warn(pl, v, planned.Notes()...)
 			return
 		}
 	}
@@ -184,7 +183,7 @@ func (e *execution) addConsent(pl *plan.Plan, v view.View) {
 	if len(lines) == 0 {
 		return
 	}
-	code := view.ID(view.OwnClusterID(v))
+	code := view.ID(v.OwnClusterID())
 	consent := plan.Consent{Verb: "delete", Code: code, Shown: []string{"inventory: " + v.Inventory.Path, "cluster ID: " + code}}
 	if pl.Consent != nil {
 		consent = *pl.Consent

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/statedir"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A part is some steps that the engine runs as one procedure: a built-in procedure, a block around a stopped
@@ -74,7 +74,7 @@ func (p *part) String() string { return p.e.String() }
 func (p *part) Subjects() (hosts []string) {
 	v := p.e.site.LastObservation() // a built-in procedure may have changed the inventory
 	for _, s := range p.steps {
-		if s.host != "" && !view.IsMemberHost(v, s.host) && !v.Wanted.IsClient(s.host) {
+		if s.host != "" && !v.IsMemberHost(s.host) && !v.Wanted.IsClient(s.host) {
 			hosts = textfmt.AppendNew(hosts, s.host)
 		}
 	}
@@ -206,5 +206,5 @@ func (p *part) planStep(s *Step) plan.Step {
 		tracker = plan.Tracker{Begin: tracker.Begin, Timeout: e.rebootTimeout(s)}
 	}
 	planned.Act = s.action(e)
-	return plan.Tracked(planned, tracker)
+	return planned.Tracked(tracker)
 }

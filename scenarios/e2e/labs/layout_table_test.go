@@ -23,10 +23,10 @@ import (
 	"github.com/etcdrill/etcdrill/internal/repository"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
-	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
-	"github.com/etcdrill/etcdrill/scenarios/internal/runs/runner"
+	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 var everyHost = flag.Bool("every-host", false, "TestLayoutsHaveWhatTheManualSays: survey all hosts, in both labs")
@@ -137,7 +137,7 @@ func surveyHosts(t *testing.T, c *execute.Cluster, hosts []string) []survey {
 		}
 		defer output.Close()
 		spec := rig.ShellSpec{Line: "ssh " + h + " sudo bash <survey.sh", Dir: dir, Stdout: output, Stderr: output}
-		p, err := execute.ExecutorOf(c).Rig.StartShell(t.Context(), spec)
+		p, err := c.Executor.Rig.StartShell(t.Context(), spec)
 		if err != nil {
 			return err
 		}

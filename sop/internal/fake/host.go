@@ -21,7 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // This file answers the questions to a host.
@@ -213,6 +213,8 @@ func (m *Machine) File(p string) host.File {
 	switch {
 	case n == nil && p == config.BinaryPath && m.Version != "": // a program's content is its version
 		return host.File{Exists: true, Content: []byte(m.Version)}
+	case p == host.LockPath && m.Claim.Token != "":
+		return host.File{Exists: true, Content: []byte(m.Claim.Token + "\n" + m.Claim.Owner + "\n")}
 	case n == nil && m.Programs[p] != "":
 		return host.File{Exists: true, Content: []byte(m.Programs[p])}
 	case n == nil || n.dir:

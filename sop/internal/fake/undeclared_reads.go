@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // spoilers make each of fact.AllCostly bad news.
@@ -26,7 +26,7 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 		}
 	},
 	"Handshakes": func(_ *view.View, h *view.HostView) {
-		all := slices.Clone(view.Connections(*h))
+		all := slices.Clone(h.Connections())
 		for i := range all {
 			all[i].Link, all[i].Reason = probe.LinkFails, "spoiled"
 		}
@@ -35,11 +35,11 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 	"VIPManagerProbes": func(v *view.View, h *view.HostView) {
 		rejected := view.ClientProbe{Host: h.Name, Kind: clients.VIPManager, File: plan.VIPManagerClient(*h).Path}
 		rejected.Outcome, rejected.Reason = probe.Rejected, "spoiled"
-		view.SetClientProbes(v, append(slices.Clip(view.ClientProbes(*v)), rejected))
+		view.SetClientProbes(v, append(slices.Clip(v.ClientProbes()), rejected))
 	},
 	"ProxyMembers": func(_ *view.View, h *view.HostView) {
 		spoiled := view.Route{ClientProbe: view.ClientProbe{Endpoint: "spoiled"}, LeadsHere: true}
-		view.HostExtrasOf(h).Routes = []view.Route{spoiled}
+		h.Routes = []view.Route{spoiled}
 	},
 	"Trial": func(_ *view.View, h *view.HostView) {
 		h.Facts.Trials = []host.Tried{{Status: 1, Said: "spoiled"}}

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // NoClones requires that hosts with new addresses are the members' own, and not copies of machines that
@@ -52,7 +52,7 @@ func CheckNoClones(v view.View) error {
 
 // etcdAtOldAddress describes an etcd that may be the original of a member, or returns "".
 func etcdAtOldAddress(v view.View) string {
-	found := view.ExtrasOf(&v).Survey
+	found := v.Survey
 	if found == nil {
 		return ""
 	}
@@ -74,11 +74,11 @@ func patroniAtOldAddresses(v view.View) string {
 		return ""
 	}
 	const recently = time.Minute
-	old := view.OldClientURLs(v, view.VacatedAddresses(v))
+	old := v.OldClientURLs(v.VacatedAddresses())
 	for _, h := range v.Hosts {
-		m, err := view.PatroniStatusOn(v, h.Name)
+		m, err := v.PatroniStatusOn(h.Name)
 		seesLeaderKey := err == nil && !m.Unlocked && !m.Failsafe && m.Fresh(h.Facts.Clock, recently)
-		if seesLeaderKey && config.MeetsCluster(view.ManagedPatroni(h).Etcd.Endpoints, old) {
+		if seesLeaderKey && config.MeetsCluster(h.ManagedPatroni().Etcd.Endpoints, old) {
 			return h.Name
 		}
 	}

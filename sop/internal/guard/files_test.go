@@ -12,9 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestUserCanRead(t *testing.T) {
@@ -120,8 +120,8 @@ func TestUnitInstalled(t *testing.T) {
 
 func TestSettingsLoaded(t *testing.T) {
 	onlyMemberList := func(v *view.View) {
-		content := view.HostOrZero(*v, A).Facts.Files[config.ConfPath].Content
-		v.Admin.Clients.MemberLists = map[string]string{A: view.MemberListEntry(*v, A, content)}
+		content := v.HostOrZero(A).Facts.Files[config.ConfPath].Content
+		v.Admin.Clients.MemberLists = map[string]string{A: v.MemberListEntry(A, content)}
 	}
 	row := ErrorRows(t, guard.SettingsLoaded(A))
 	row("nothing has changed", Voters(1), passes)

@@ -3,17 +3,17 @@ package guard
 import (
 	"fmt"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // NotOutsideUnit holds unless the member on a host serves from a process that its unit does not control.
 func NotOutsideUnit(name string) plan.Condition {
 	return func(v view.View) error {
 		if pid := view.PIDOutsideUnit(v, name); pid != 0 {
-			return fmt.Errorf("the member on %s is process %d, which %s does not control", name, pid, view.UnitName(v, name))
+			return fmt.Errorf("the member on %s is process %d, which %s does not control", name, pid, v.UnitName(name))
 		}
 		return nil
 	}

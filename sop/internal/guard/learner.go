@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A member serves requests once it has published its name, that is, once it has applied the
@@ -75,7 +75,7 @@ func LearnerStuck(name string) plan.Condition {
 		up, _ := plan.EtcdUptime(v, name) // zero without a process
 		loading := time.Duration(size) * time.Second / learnerBytesPerSecond
 		connecting := roundTripsToConnect * v.LookOf(leader.ID).Took
-		switch active := facts.Units[view.UnitName(v, name)].Active; {
+		switch active := facts.Units[v.UnitName(name)].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
 		case active != "deactivating" && up < PublishTimeout+loading+connecting:

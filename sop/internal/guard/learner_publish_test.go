@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
-	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A learner whose snapshot already contained its own name is restarted once, because it would
@@ -79,9 +79,9 @@ func TestLearnerThatNeverPublishes(t *testing.T) {
 					other := v
 					other.Hosts = slices.Clone(v.Hosts)
 					f := &other.Hosts[i].Facts
-					u := f.Units[view.UnitName(v, view.AnyHost)]
+					u := f.Units[v.UnitName(view.AnyHost)]
 					edit(f, &u)
-					f.Units = map[string]host.Unit{view.UnitName(v, view.AnyHost): u}
+					f.Units = map[string]host.Unit{v.UnitName(view.AnyHost): u}
 					return other
 				}
 				young := func(_ *host.Facts, u *host.Unit) {

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A trial start does not use the member's URLs, so these checks read them instead.
@@ -26,7 +26,7 @@ func isProven(v view.View, name string, c settings.Config, key string) bool {
 }
 
 func listenersOf(v view.View, name string, c settings.Config) []listener {
-	return []listener{{view.ClientListener(v, name, c), ""}, {view.PeerListener(v, name, c), "peer-"}}
+	return []listener{{v.ClientListener(name, c), ""}, {v.PeerListener(name, c), "peer-"}}
 }
 
 func (l listener) needsTLSFiles(c settings.Config) bool {

@@ -9,9 +9,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestNoMemberOnHost(t *testing.T) {
@@ -19,7 +19,7 @@ func TestNoMemberOnHost(t *testing.T) {
 	withCopy := func() *Site {
 		return Voters(4).Unlist(D).Stop(D).Edit(DirOn(D, DataDir, DataOf(IDOf(C), ClusterID)))
 	}
-	original := view.HostOrZero(Voters(3).View(), C).Facts
+	original := Voters(3).View().HostOrZero(C).Facts
 	sameBoot := FactsOf(D, func(f *host.Facts) { f.BootID = original.BootID })
 	sameName := FactsOf(D, func(f *host.Facts) { f.System.Hostname = original.System.Hostname })
 	onlyAnswers := Reports(func(l *view.Look) {
@@ -41,7 +41,7 @@ func TestNoMemberOnHost(t *testing.T) {
 // packagedCluster gives C the cluster that etcd's package has started.
 func packagedCluster(c view.DefaultCluster) Change {
 	return Together(DirOn(C, c.Dir, DataOf(99, OtherClusterID)), OnHost(C, func(h *view.HostView) {
-		view.HostExtrasOf(h).DefaultCluster = c
+		h.DefaultCluster = c
 	}))
 }
 

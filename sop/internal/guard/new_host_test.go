@@ -12,9 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestHostsReachable(t *testing.T) {
@@ -139,7 +139,7 @@ func TestCertificatesProvided(t *testing.T) {
 }
 
 func TestOneMachineUnderTwoNames(t *testing.T) {
-	first := view.HostOrZero(Voters(1).View(), A).Facts
+	first := Voters(1).View().HostOrZero(A).Facts
 	sameBoot := FactsOf(C, func(f *host.Facts) { f.BootID = first.BootID })
 	sameName := FactsOf(C, func(f *host.Facts) { f.System.Hostname = first.System.Hostname })
 	sameAddresses := FactsOf(C, func(f *host.Facts) { f.Addrs = first.Addrs })

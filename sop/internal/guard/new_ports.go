@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Route is a TCP connection that a new member needs.
@@ -52,14 +52,14 @@ func RoutesOfNewMembers(v view.View, joining []string) (all []Route) {
 
 // originOfRun returns the host from which this run connects to a member; see ssh.Client.Through.
 func originOfRun(v view.View, member string) string {
-	if !view.CallerOf(v).Tunnel {
+	if !v.Caller().Tunnel {
 		return ""
 	}
 	if _, isListed := v.Wanted.Host(member); isListed {
 		return member
 	}
 	for _, h := range v.Wanted.Hosts {
-		if view.HostOrZero(v, h.Name).Reachable() {
+		if v.HostOrZero(h.Name).Reachable() {
 			return h.Name
 		}
 	}
@@ -69,13 +69,13 @@ func originOfRun(v view.View, member string) string {
 // connectedClientHosts returns the hosts whose clients reach every voter. The others, and those for which it is
 // waived, are left to the safeguard client-reaches.
 func connectedClientHosts(v view.View) (names []string) {
-	waived := view.ExtrasOf(&v).WaivedSafeguards
+	waived := v.WaivedSafeguards
 	if slices.Contains(waived, safeguard.ClientReaches) {
 		return nil
 	}
 	for _, h := range v.Hosts {
 		isWaived := slices.Contains(waived, safeguard.OnHost(safeguard.ClientReaches, h.Name))
-		if len(view.Connections(h)) > 0 && view.ConnectionsWork(h) && !isWaived {
+		if len(h.Connections()) > 0 && h.ConnectionsWork() && !isWaived {
 			names = append(names, h.Name)
 		}
 	}
@@ -165,7 +165,7 @@ func addressesOf(v view.View, name string) (all []string) {
 		}
 		return slices.DeleteFunc(all, view.IsHostName)
 	}
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, ip := range []string{view.HostOfURL(v.PeerURL(name)), h.Listen, v.Spec(name).IP} {
 		if !view.IsHostName(ip) {
 			return []string{ip}

@@ -17,9 +17,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // edited gives C a setting that its running etcd has not started with.
@@ -141,7 +141,7 @@ func failedTrial(fault view.StartFault) Change {
 	return func(v *view.View) {
 		tried := view.RestartCheck{Pid: EtcdPID, Fault: fault, SettingsError: "the trial has failed",
 			Settings: view.InstallationOn(*v, C).Next.Values}
-		view.ExtrasOf(v).Survey = &view.CopySurvey{Restarts: map[string]view.RestartCheck{C: tried}}
+		v.Survey = &view.CopySurvey{Restarts: map[string]view.RestartCheck{C: tried}}
 	}
 }
 
@@ -185,7 +185,7 @@ func TestWhichStartsAreCheckedBeforeTheFirstChange(t *testing.T) {
 }
 
 func TestOnlyARunningMemberIsAdvisedToReload(t *testing.T) {
-	safe := guard.StartSafeguards(C, func(v view.View) *member.Reader { return view.SettingsReaderOn(v, C) })[0]
+	safe := guard.StartSafeguards(C, func(v view.View) *member.Reader { return v.SettingsReaderOn(C) })[0]
 	dangerous := ConfLine(C, "force-new-cluster: true")
 	require.ErrorContains(t, hintOf(safe)(Voters(3).Edit(dangerous).View()), "reloadConfig")
 	require.NotContains(t, hintOf(safe)(Voters(3).Edit(dangerous).Stop(C).View()).Error(), "reloadConfig")

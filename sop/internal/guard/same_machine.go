@@ -3,10 +3,10 @@ package guard
 import (
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // machinesDistinct requires that no host on which a plan sets up a member is another of the cluster's hosts under a
@@ -48,7 +48,7 @@ func secondName(v view.View, name string) string {
 
 // isSameMachine reports whether two hosts are known to be one. Containers share their boot ID.
 func isSameMachine(v view.View, a, b string) bool {
-	x, y := view.HostOrZero(v, a).Facts, view.HostOrZero(v, b).Facts
+	x, y := v.HostOrZero(a).Facts, v.HostOrZero(b).Facts
 	if x.BootID == "" || x.BootID != y.BootID {
 		return false
 	}

@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // TLSFilesHaveOneUse requires that replacing some TLS files on a host breaks nothing else that
 // the member uses. A file with two uses is usually a mistyped path, which a new file does not repair.
 func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
 	return plan.Check(safeguard.TLSPaths, func(v view.View) error {
-		values, dir := settings.Values{}, view.SettingsReaderOn(v, name).Start().Dir
+		values, dir := settings.Values{}, v.SettingsReaderOn(name).Start().Dir
 		for _, use := range tlsUses() {
 			values[use.setting] = member.Absolute(dir, view.InstallationOn(v, name).Next.Values[use.setting])
 		}

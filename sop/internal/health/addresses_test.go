@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const oldAddress = "10.9.9.1"
@@ -18,11 +18,11 @@ const oldAddress = "10.9.9.1"
 func movedA() *site { return stopped().MovedFrom(oldAddress, A) }
 
 func onRecord(c view.AddressChange) viewtest.Change {
-	return func(v *view.View) { view.AdminExtrasOf(&v.Admin).RecordedAddresses = []view.AddressChange{c} }
+	return func(v *view.View) { v.Admin.RecordedAddresses = []view.AddressChange{c} }
 }
 
 func TestWhichAddressesHaveChanged(t *testing.T) {
-	row := viewtest.Rows(t, func(v view.View) string { return view.DescribeAddressChanges(view.AddressChanges(v)) })
+	row := viewtest.Rows(t, func(v view.View) string { return view.DescribeAddressChanges(v.AddressChanges()) })
 	const changed = oldAddress + " is now " + A
 	keepsOld := func(n *node) { n.Facts.Addrs = append(n.Facts.Addrs, oldAddress) }
 	row("none has", stopped(), "")

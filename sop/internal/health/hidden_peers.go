@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // StrayHosts are the hosts outside the inventory that the member list or a member's
 // configuration names.
 func StrayHosts(v view.View) (names []string) {
 	add := func(url string) {
-		h := view.HostOfStoredURL(v, url)
+		h := v.HostOfStoredURL(url)
 		_, wanted := v.Wanted.Host(h)
 		_, removed := v.Admin.Removed[h]
 		isElsewhere := !wanted && !removed && !view.IsHostLocal(url)
@@ -63,7 +63,7 @@ func isKnownToRun(v view.View, name string) bool {
 }
 
 func hiddenPeers(v view.View) []view.HiddenPeer {
-	if survey := view.ExtrasOf(&v).Survey; survey != nil {
+	if survey := v.Survey; survey != nil {
 		return survey.HiddenPeers
 	}
 	return nil

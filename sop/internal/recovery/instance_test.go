@@ -13,14 +13,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const hostA, hostB, hostC = viewtest.A, viewtest.B, viewtest.C
 
 func instanceOnA(v view.View) Instance {
-	h := view.HostOrZero(v, hostA)
-	return ReadInstance(v, h, view.PatroniInstances(h)[0])
+	h := v.HostOrZero(hostA)
+	return ReadInstance(v, h, h.PatroniInstances()[0])
 }
 
 // pgFile puts a file into the data directory of PostgreSQL.

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Paused is a scope that a recovery has paused, and that has not been resumed since.
@@ -26,7 +26,7 @@ type Paused struct {
 }
 
 func newPaused(v view.View, s Scope, pause view.Pause) Paused {
-	waived := slices.Clip(view.ExtrasOf(&v).WaivedSafeguards)
+	waived := slices.Clip(v.WaivedSafeguards)
 	for _, host := range s.excusedHosts(pause) {
 		waived = append(waived, safeguard.OnHost(safeguard.PostgresLeader, host))
 	}
@@ -64,7 +64,7 @@ func Preview(v view.View, snapshot view.Saved, seed *view.Seed) (all []Paused) {
 
 // PausedScopes returns the scopes of the running cluster that wait to be resumed.
 func PausedScopes(v view.View) (all []Paused) {
-	stored, _ := view.PausedScopes(v)
+	stored, _ := v.PausedScopes()
 	for _, p := range stored {
 		if paused, waits := readPaused(v, p); waits {
 			all = append(all, paused)
@@ -73,7 +73,7 @@ func PausedScopes(v view.View) (all []Paused) {
 	return all
 }
 
-// PausedScope returns the scope with this prefix, if it waits to be resumed. See view.HasReadPauseOf.
+// PausedScope returns the scope with this prefix, if it waits to be resumed. See View.HasReadPauseOf.
 func PausedScope(v view.View, prefix string) (Paused, bool) {
 	stored, _ := view.PausedScopeOf(v, prefix)
 	return readPaused(v, stored)
@@ -211,8 +211,8 @@ func (i Instance) hasSteadyPosition(v view.View) bool {
 	if v.Before == nil {
 		return false
 	}
-	before := view.HostOrZero(*v.Before, i.Host)
-	if view.HostOrZero(v, i.Host).Taken.Sub(before.Taken) < steadyTime {
+	before := v.Before.HostOrZero(i.Host)
+	if v.HostOrZero(i.Host).Taken.Sub(before.Taken) < steadyTime {
 		return false
 	}
 	return ReadInstance(v, before, i.Config).WAL.End == i.WAL.End
@@ -300,7 +300,7 @@ func (s Scope) isRetainedSlot(slot string) bool {
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.
 func (p Paused) Obstacle(v view.View) error {
 	for _, s := range Safeguards(p.Prefix) {
-		if err := plan.UnwaivedError(s, s.Holds(v), view.ExtrasOf(&v).WaivedSafeguards); err != nil {
+		if err := plan.UnwaivedError(s, s.Holds(v), v.WaivedSafeguards); err != nil {
 			return plan.AsRefusal(v, s, err)
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A planned outage pauses the scopes in the running cluster, where a recovery pauses them in a seed.
@@ -23,9 +23,9 @@ type Live struct {
 	ConfigRevision int64
 }
 
-// LiveScopes returns the scopes in view.LiveScopes that Patroni has created.
+// LiveScopes returns the scopes in View.LiveScopes that Patroni has created.
 func LiveScopes(v view.View) (all []Live) {
-	stored, _ := view.LiveScopes(v)
+	stored, _ := v.LiveScopes()
 	for _, keys := range stored {
 		if s, exists := readLive(v, keys); exists {
 			all = append(all, s)
@@ -34,7 +34,7 @@ func LiveScopes(v view.View) (all []Live) {
 	return all
 }
 
-// LiveScope returns the scope with this prefix among LiveScopes. See view.HasReadKeysOf.
+// LiveScope returns the scope with this prefix among LiveScopes. See View.HasReadKeysOf.
 func LiveScope(v view.View, prefix string) (Live, bool) {
 	keys, _ := view.LiveScopeOf(v, prefix)
 	return readLive(v, keys)
@@ -57,7 +57,7 @@ func PresentScope(v view.View, prefix string) Scope {
 
 // ScopesInUse returns the scopes that use the cluster. Without its keys, it goes by the hosts.
 func ScopesInUse(v view.View) (all []Scope) {
-	if _, read := view.LiveScopes(v); !read {
+	if _, read := v.LiveScopes(); !read {
 		return Scopes(v, view.Saved{})
 	}
 	for _, s := range LiveScopes(v) {

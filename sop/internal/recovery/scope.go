@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Scope is the instances that share one leader key: a PostgreSQL cluster, or a group of Citus.
@@ -45,7 +45,7 @@ func (s Scope) Hosts(v view.View) (hosts []string) {
 func (s Scope) Cluster(v view.View) string {
 	for _, i := range s.Instances {
 		pg, listed := v.Wanted.PostgresOn(i.Host)
-		if listed && i.Config.Path == view.PatroniClient(view.HostOrZero(v, i.Host)).Path {
+		if listed && i.Config.Path == v.HostOrZero(i.Host).PatroniClient().Path {
 			return pg.Cluster
 		}
 	}
@@ -169,7 +169,7 @@ func (s site) scope(prefix string, keys dcs.Keys, named map[string]string, remem
 // has placed it in this one. A host can have several instances, and one of them may be out of sight.
 func (s site) rememberedBy(pause view.Pause) []string {
 	return slices.DeleteFunc(slices.Clone(pause.Hosts), func(host string) bool {
-		if view.IsPigstyPostgres(s.view, host) || slices.Contains(slices.Collect(maps.Values(pause.Named)), host) {
+		if s.view.IsPigstyPostgres(host) || slices.Contains(slices.Collect(maps.Values(pause.Named)), host) {
 			return false
 		}
 		return slices.Contains(pause.Missing, host) && slices.ContainsFunc(s.othersOn(host, pause.Prefix), Instance.hasData)
@@ -247,7 +247,7 @@ func (s site) hostAt(address string) string {
 func aliasesOf(v view.View, hosts ...string) (all []string) {
 	for _, name := range hosts {
 		if name != "" {
-			resolved := slices.Clone(view.ExtrasOf(&v).ResolvedAddresses[name])
+			resolved := slices.Clone(v.ResolvedAddresses[name])
 			all = append(append(all, name), slices.DeleteFunc(resolved, view.IsLoopback)...)
 		}
 	}
@@ -260,7 +260,7 @@ func (s site) mayBelong(i Instance, scope Scope) bool {
 	if i.Answers() {
 		return i.Status.Scope == name
 	}
-	if !view.IsPigstyPostgres(s.view, i.Host) {
+	if !s.view.IsPigstyPostgres(i.Host) {
 		return true
 	}
 	pg, _ := s.view.Wanted.PostgresOn(i.Host)
@@ -297,7 +297,7 @@ func namedIn(keys dcs.Keys) map[string]string {
 
 // wasNotRead reports whether the observation left out the data directory, as that of status does.
 func (i Instance) wasNotRead(v view.View) bool {
-	_, err := pgdata.Read(view.HostOrZero(v, i.Host).Facts, i.Config.Location())
+	_, err := pgdata.Read(v.HostOrZero(i.Host).Facts, i.Config.Location())
 	return i.Config.DataDir != "" && errors.Is(err, pgdata.ErrNotRead)
 }
 

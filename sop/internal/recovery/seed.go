@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // placeholder is a leader that does not exist. While it has the leader key, no instance takes it.
@@ -229,7 +229,7 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 		return refusals.OrElse(nil)
 	}
 	for _, i := range site.unplaced {
-		hasNoScope := snapshot.SHA256 != "" && !view.IsPigstyPostgres(v, i.Host) // no source names one for it
+		hasNoScope := snapshot.SHA256 != "" && !v.IsPigstyPostgres(i.Host) // no source names one for it
 		if placed[i.Host] || hasNoScope {
 			continue
 		}

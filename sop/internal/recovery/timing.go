@@ -5,7 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Timing says how long a recovery waits for Patroni.
@@ -32,8 +32,8 @@ func (t Timing) ReturnTime() time.Duration {
 func ReturnTimeOn(v view.View, hosts ...string) time.Duration {
 	longest := Timing{}.ReturnTime()
 	for _, name := range hosts {
-		h := view.HostOrZero(v, name)
-		for _, i := range view.PatroniInstances(h) {
+		h := v.HostOrZero(name)
+		for _, i := range h.PatroniInstances() {
 			data, _ := pgdata.Read(h.Facts, i.Location()) // only a recovery reads it
 			page := h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body
 			for _, config := range [][]byte{data.Config, page} {

@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A certificate is renewed from the one on the host, which has the public key. So only the CA's
@@ -24,7 +24,7 @@ import (
 // steps that write them.
 func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) (issue plan.Step, writes []plan.Step) {
 	var all []plan.Condition
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		write := writeTLSFile(h, view.ServerCert, p.Cert)
 		write.Act = plan.InstallRenewedCert{Install: write.Act.(plan.Install)}
 		write.Until = plan.All(fresh(p), func(v view.View) error { return renewalInstalled(p, v) })
@@ -49,7 +49,7 @@ func RenewalTemplate(p view.KeyPair, v view.View) *x509.Certificate {
 // LastRenewal returns the pair's last renewal, if that can replace the certificate on the host.
 // Otherwise it returns the certificate on the host, without a time.
 func LastRenewal(p view.KeyPair, v view.View) view.RenewedCert {
-	r, current := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
+	r, current := v.Admin.RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
 	renewed := certs.Leaf(r.Cert)
 	fingerprint, _ := pki.Fingerprint(p.CertOnHost(v)) // current is nil after an error
 	canReplace := current != nil && certs.HasKey(renewed, current.PublicKey) &&
@@ -105,7 +105,7 @@ func certsMatchKeys(name string) plan.Safeguard {
 		Name: safeguard.OwnKey,
 		Show: show.OnHost("openssl x509 -in %s -noout -pubkey; openssl pkey -in %s -pubout", show.Cert(), show.Key()),
 		Holds: guard.OnHost(name, func(v view.View, facts host.Facts) error {
-			for _, p := range view.ManagedPairs(v, name) {
+			for _, p := range v.ManagedPairs(name) {
 				if err := view.CheckReadableIn(name, facts, p.Key, p.Cert); err != nil {
 					return err
 				}

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A user supplies a certificate for a member's key by putting it into files/pki. A renewal installs it and
@@ -26,7 +26,7 @@ var errNotPEM = errors.New("it has no certificate in PEM form")
 // SuppliedCert returns the certificate in files/pki, with its chain, if the user has put it there to replace
 // the host's, and why it cannot be installed.
 func SuppliedCert(p view.KeyPair, v view.View) (cert []byte, unfit error) {
-	file, current := view.AdminExtrasOf(&v.Admin).CertFiles[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
+	file, current := v.Admin.CertFiles[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
 	if len(file) == 0 || current == nil {
 		return nil, nil
 	}
@@ -43,7 +43,7 @@ func SuppliedCert(p view.KeyPair, v view.View) (cert []byte, unfit error) {
 
 // isMeantToReplace distinguishes a supplied certificate from one that etcdrill has issued, or that is out of date.
 func isMeantToReplace(p view.KeyPair, v view.View, stored, current *x509.Certificate) bool {
-	last := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)]
+	last := v.Admin.RecordedCerts.Renewed[p.FileName(v)]
 	isOwnRenewal := last.Replaces == "" && stored.Equal(certs.Leaf(last.Cert))
 	if isOwnRenewal || stored.Equal(current) {
 		return false
@@ -54,7 +54,7 @@ func isMeantToReplace(p view.KeyPair, v view.View, stored, current *x509.Certifi
 		return true
 	}
 	storedAt, isKnown := v.Admin.IssuedAt[p.FileName(v)]
-	isSuperseded := isKnown && !storedAt.After(view.HostOrZero(v, p.Host).Facts.Files[p.Cert].Changed)
+	isSuperseded := isKnown && !storedAt.After(v.HostOrZero(p.Host).Facts.Files[p.Cert].Changed)
 	mayBeBackdated := v.Admin.External && stored.NotAfter.After(current.NotAfter)
 	return !isSuperseded && (isNewer || mayBeBackdated)
 }
@@ -78,8 +78,8 @@ func checkReplacement(p view.KeyPair, v view.View, cert []byte, current *x509.Ce
 		return err
 	}
 	for _, h := range guard.ReachableHostNames(v) {
-		file := view.LayoutOn(v, h).CA
-		trusted := view.HostOrZero(v, h).Facts.Files[file].Content
+		file := v.LayoutOn(h).CA
+		trusted := v.HostOrZero(h).Facts.Files[file].Content
 		if pki.SignedBy(p.CertOnHost(v), trusted) && !pki.SignedBy(cert, trusted) {
 			return fmt.Errorf("the member on %s would reject it: %s has no CA of its chain", h, file)
 		}
@@ -90,7 +90,7 @@ func checkReplacement(p view.KeyPair, v view.View, cert []byte, current *x509.Ce
 // IsOnlyCopy reports whether a renewal would overwrite a certificate in files/pki that exists nowhere else.
 func IsOnlyCopy(p view.KeyPair, v view.View) bool {
 	stored := certs.Leaf(p.StoredCert(v))
-	last := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)]
+	last := v.Admin.RecordedCerts.Renewed[p.FileName(v)]
 	isRecorded := last.Replaces == "" && stored.Equal(certs.Leaf(last.Cert))
 	return KeyIsInPKI(p, v) && !isRecorded && !stored.Equal(certs.Leaf(p.CertOnHost(v)))
 }
@@ -101,7 +101,7 @@ func missingFrom(have, wanted []string) []string {
 
 // HasSuppliedCerts reports whether files/pki has a certificate to install for each pair of a host.
 func HasSuppliedCerts(v view.View, h string) bool {
-	pairs := view.ManagedPairs(v, h)
+	pairs := v.ManagedPairs(h)
 	return len(pairs) > 0 && !slices.ContainsFunc(pairs, func(p view.KeyPair) bool {
 		cert, unfit := SuppliedCert(p, v)
 		return cert == nil || unfit != nil
@@ -128,9 +128,8 @@ func CanSignUnlessSupplied(hosts ...string) plan.Safeguard {
 
 // requestRenewals adds to a refusal the requests for the certificates that an external CA has yet to renew.
 func requestRenewals(r *plan.Refusal, v view.View, hosts []string) {
-	extras := plan.RefusalExtrasOf(r)
 	for _, h := range hosts {
-		for _, p := range view.ManagedPairs(v, h) {
+		for _, p := range v.ManagedPairs(h) {
 			cert, unfit := SuppliedCert(p, v)
 			isSupplied := cert != nil && unfit == nil
 			if !v.Admin.External || isSupplied || p.CheckFiles(v) != nil {
@@ -140,7 +139,7 @@ func requestRenewals(r *plan.Refusal, v view.View, hosts []string) {
 			if !KeyIsInPKI(p, v) {
 				request.KeyHost, request.KeyFile = h, p.Key
 			}
-			extras.SigningRequests = append(extras.SigningRequests, request)
+			r.SigningRequests = append(r.SigningRequests, request)
 		}
 	}
 }
@@ -171,9 +170,9 @@ func CheckSuppliedCerts(v view.View) error {
 func correctionHint(v view.View, hosts []string) advice.Text {
 	hint := advice.Say("correct the file, or move it away if it is not meant to be installed")
 	for _, h := range hosts {
-		for _, p := range view.ManagedPairs(v, h) {
+		for _, p := range v.ManagedPairs(h) {
 			if _, unfit := SuppliedCert(p, v); errors.Is(unfit, errNotPEM) {
-				file := view.AdminExtrasOf(&v.Admin).PKIDir.CertPath(p.FileName(v))
+				file := v.Admin.PKIDir.CertPath(p.FileName(v))
 				return hint.Add(". To print a DER file as PEM: %s, or a PKCS 7 file: %s",
 					advice.RunLocal("openssl", "x509", "-inform", "der", "-in", file),
 					advice.RunLocal("openssl", "pkcs7", "-print_certs", "-in", file))
@@ -185,7 +184,7 @@ func correctionHint(v view.View, hosts []string) advice.Text {
 
 func suppliedCertProblems(v view.View, h string) (problems []string) {
 	var given, missing []string
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		switch cert, unfit := SuppliedCert(p, v); {
 		case unfit != nil:
 			problems = append(problems, fmt.Sprintf("%s cannot be installed: %v", suppliedFile(p, v), unfit))
@@ -209,7 +208,7 @@ func suppliedFile(p view.KeyPair, v view.View) string {
 // WarnOfSuppliedCerts says what a renewal does with the certificates in files/pki for a host. The end of
 // the run repeats what may lock a client out.
 func WarnOfSuppliedCerts(pl *plan.Plan, v view.View, h string) {
-	for _, p := range view.ManagedPairs(v, h) {
+	for _, p := range v.ManagedPairs(h) {
 		cert, _ := SuppliedCert(p, v) // see CheckSuppliedCerts
 		file := suppliedFile(p, v)
 		if cert == nil && IsOnlyCopy(p, v) {

@@ -3,10 +3,10 @@ package step
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Steps that several procedures share.
@@ -20,7 +20,7 @@ func UnlessDone(p plan.Plan, v view.View) plan.Plan {
 				a, saves := s.Act.(plan.SaveSnapshot)
 				return saves && a.To == ""
 			}
-			if slices.ContainsFunc(plan.PendingSteps(p, v), savesToStateDir) {
+			if slices.ContainsFunc(p.PendingSteps(v), savesToStateDir) {
 				p.Needs = append(slices.Clip(p.Needs), snapshotFits())
 			}
 			return p

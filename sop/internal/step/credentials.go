@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A former member's key and root's password would still give its host access to all keys.
@@ -67,7 +67,7 @@ func KeptCredentials(v view.View, h string) (notes []advice.Note) {
 		}
 	}
 	for _, pair := range view.ConfiguredPairs(v, h) {
-		if _, exists := view.HostOrZero(v, h).Facts.Sums[pair.Key]; exists {
+		if _, exists := v.HostOrZero(h).Facts.Sums[pair.Key]; exists {
 			stays(pair.Key, whyKeyStays(v, pair))
 		}
 	}
@@ -79,12 +79,12 @@ func KeptCredentials(v view.View, h string) (notes []advice.Note) {
 
 // filesAboutCredentials are the files that decide which credentials stay.
 func filesAboutCredentials(v view.View, h string) []string {
-	files := []string{view.LayoutOn(v, h).Conf, config.ConfDir}
+	files := []string{v.LayoutOn(h).Conf, config.ConfDir}
 	for _, pair := range view.ConfiguredPairs(v, h) {
 		files = append(files, pair.Cert)
 	}
-	hv := view.HostOrZero(v, h)
-	for _, c := range view.HostExtrasOf(&hv).FoundClients {
+	hv := v.HostOrZero(h)
+	for _, c := range hv.FoundClients {
 		files = append(files, c.Files(hv.Facts)...)
 	}
 	return files
@@ -120,7 +120,7 @@ func whyStillUsed(v view.View, h, file string) string {
 	switch client := ClientUsing(v, h, file); {
 	case client != "":
 		return client + " uses it"
-	case view.IsUsedByOtherMember(v, h, file):
+	case v.IsUsedByOtherMember(h, file):
 		return "a member of another cluster uses it"
 	case file == v.Admin.Own.Files.Key:
 		return "etcdrill itself connects with a key of that name"
@@ -144,8 +144,8 @@ func hasUnknownClient(v view.View, h string) bool {
 
 // ClientUsing returns a client's configuration on a host that names a path, or "".
 func ClientUsing(v view.View, h, file string) string {
-	hv := view.HostOrZero(v, h)
-	for _, c := range view.HostExtrasOf(&hv).FoundClients {
+	hv := v.HostOrZero(h)
+	for _, c := range hv.FoundClients {
 		namesFile := func(variable string) bool { return strings.Contains(variable, file) }
 		if slices.ContainsFunc(c.Env(hv.Facts), namesFile) {
 			return c.Path

@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // --- safeguards ---
@@ -53,7 +53,7 @@ func HostsReachable(names []string) []plan.Safeguard {
 // WhyUnreachable returns the reason why a host cannot be used, and the remedy. A host that is only
 // in the member list was never contacted.
 func WhyUnreachable(v view.View, name string) (found, remedy string) {
-	if h, tried := v.Host(name); view.HostExtrasOf(&h).LacksSudo {
+	if h, tried := v.Host(name); h.LacksSudo {
 		return h.Problem, view.SudoHint
 	} else if tried {
 		return name + " cannot be reached: " + h.Problem, view.AccessAdvice(h, "bring the host back")
@@ -82,7 +82,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 				Needed: "a list of endpoints that can be edited in place",
 				Hint:   advice.Say(editByHandHint(v, a)),
 			}
-			if o, found := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); found {
+			if o, found := plan.FindOverride(v.HostOrZero(a.Host), plan.RefreshPath(a)); found {
 				r.Needed = "an endpoint list that still has available voters after the change"
 				r.Hint = advice.Say(overrideHint(o, v, a))
 				r.Show = advice.RunOnHost(a.Host, shell.Join("systemctl", "cat", plan.ClientUnit(v, a)))
@@ -95,8 +95,8 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 // editByHandHint has the new list, and all files of the same kind on the host that need it.
 func editByHandHint(v view.View, a plan.Refresh) string {
 	files := []string{plan.RefreshPath(a)}
-	h := view.HostOrZero(v, a.Host)
-	for _, c := range view.HostExtrasOf(&h).FoundClients {
+	h := v.HostOrZero(a.Host)
+	for _, c := range h.FoundClients {
 		other := a
 		other.At = c.Path
 		status, _ := plan.ListStatusOf(v, other)
@@ -167,12 +167,12 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 		Name: safeguard.ClientReaches,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
-			h, file := view.HostOrZero(v, a.Host), plan.RefreshPath(a)
+			h, file := v.HostOrZero(a.Host), plan.RefreshPath(a)
 			if !h.Facts.Files[file].Exists {
 				return nil
 			}
 			probes, someServe := map[string]view.Connection{}, false
-			for _, c := range view.Connections(h) {
+			for _, c := range h.Connections() {
 				if c.File == file {
 					probes[c.Endpoint], someServe = c, someServe || c.Outcome == probe.Accepted || c.Denied
 				}
@@ -195,7 +195,7 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 						Hint:   advice.Say("compare the settings of the members: %s", advice.StatusAsRoot()),
 						Found:  fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason),
 					}.Build()
-				case c.Endpoint == "" && view.ExtrasOf(&v).Examined: // status does not probe every member
+				case c.Endpoint == "" && v.Examined: // status does not probe every member
 				case c.Link == probe.LinkUnknown && strict:
 					return plan.RefusalSpec{
 						Host:   a.Host,

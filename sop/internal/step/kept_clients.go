@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // ClientsOutliveRemoval requires that no unknown client is connected only to the member on a host. The run
@@ -102,7 +102,7 @@ func affectedClients(v view.View, stopped []string) (all []affectedClient) {
 		}
 	}
 	for _, h := range v.Hosts {
-		for _, c := range view.HostExtrasOf(&h).FoundClients {
+		for _, c := range h.FoundClients {
 			listed := listedVoters(v, h, c)
 			affected := affectedClient{host: h.Name}
 			switch {
@@ -127,7 +127,7 @@ func affectedClients(v view.View, stopped []string) (all []affectedClient) {
 // the list that it was started with.
 func listedVoters(v view.View, h view.HostView, c clients.Client) (hosts []string) {
 	endpoints := plan.ClientEndpoints(h, c)
-	if c == view.PatroniClient(h) && view.RunsClient(h, c) {
+	if c == h.PatroniClient() && h.RunsClient(c) {
 		if start := health.PatroniStartOn(v, h.Name); start.UseProxies && len(start.Endpoints) > 0 {
 			endpoints = start.Endpoints
 		}
@@ -144,7 +144,7 @@ func effectOfLosingEndpoints(h view.HostView, c clients.Client, hasQuorum bool) 
 	switch {
 	case c.Kind == clients.Other: // whether it runs is not known
 		return "its program loses etcd", true
-	case !view.RunsClient(h, c):
+	case !h.RunsClient(c):
 		return c.Kind.Title() + " does not run, and cannot start until that member is back", false
 	case c.Kind == clients.VIPManager:
 		return "vip-manager loses etcd, and may remove the VIP", true

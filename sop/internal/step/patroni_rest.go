@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // CanResumePatroni requires the REST APIs that ResumeScopes waits for in a new cluster. Those are the APIs of the
@@ -23,7 +23,7 @@ func CanResumePatroni(snapshot view.Saved) plan.Safeguard {
 			var refusals plan.RefusalList
 			for _, s := range recovery.Scopes(v, snapshot) {
 				for _, i := range s.Instances {
-					o, exists := view.RESTObstacleOf(v, view.HostOrZero(v, i.Host), i.Config)
+					o, exists := view.RESTObstacleOf(v, v.HostOrZero(i.Host), i.Config)
 					if !exists || !mayBeChosen(v, s, i) {
 						continue
 					}

@@ -7,20 +7,20 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // PauseScope returns the step that pauses a scope in the running cluster.
 func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Step {
-	step := plan.Reading(plan.Step{
+	step := plan.Step{
 		ID:    plan.StepPausePatroni,
 		Title: "pause Patroni of " + s.Name(),
 		Act:   pause,
 		Until: func(v view.View) error {
-			if !view.HasReadKeysOf(v, s.Prefix) {
+			if !v.HasReadKeysOf(s.Prefix) {
 				return recovery.ErrKeysUnread
 			}
 			if now, exists := recovery.LiveScope(v, s.Prefix); exists && !now.IsPaused() {
@@ -28,7 +28,7 @@ func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Ste
 			}
 			return nil
 		},
-	}, fact.OtherHosts(s.Hosts(v)...))
+	}.Reading(fact.OtherHosts(s.Hosts(v)...))
 	return plan.ForScope(s.Prefix, step)[0]
 }
 
@@ -141,8 +141,8 @@ func startChosen(v view.View, r recovery.Return) plan.Step {
 			return nil
 		},
 	}
-	plan.StepExtrasOf(&s).IfItFails = "Patroni of " + i.String() + " has not started"
-	return plan.Reading(s, fact.OtherHosts(r.Hosts(v)...))
+	s.IfItFails = "Patroni of " + i.String() + " has not started"
+	return s.Reading(fact.OtherHosts(r.Hosts(v)...))
 }
 
 // waitForPrimary waits for the instance that Patroni makes the primary. If there is none, the next plan finds fences

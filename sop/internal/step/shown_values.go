@@ -4,9 +4,9 @@ import (
 	"strconv"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // These are the values in the commands of the safeguards that are about clients.
@@ -14,20 +14,20 @@ import (
 // PatroniUnit is the unit of the Patroni on a refusal's host.
 func PatroniUnit() show.Value {
 	return show.Computed("patroni", func(v view.View, name string) string {
-		return view.PatroniClient(view.HostOrZero(v, name)).Unit
+		return v.HostOrZero(name).PatroniClient().Unit
 	})
 }
 
 // VIPManagerUnit is the unit of the vip-manager on a refusal's host.
 func VIPManagerUnit() show.Value {
 	return show.Computed(config.VIPManagerUnit, func(v view.View, name string) string {
-		return plan.VIPManagerClient(view.HostOrZero(v, name)).Unit
+		return plan.VIPManagerClient(v.HostOrZero(name)).Unit
 	})
 }
 
 func vipManagerFile() show.Value {
 	return show.Computed(config.VIPManagerPath, func(v view.View, name string) string {
-		return plan.VIPManagerClient(view.HostOrZero(v, name)).Path
+		return plan.VIPManagerClient(v.HostOrZero(name)).Path
 	})
 }
 

@@ -3,11 +3,11 @@ package step
 import (
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/version"
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // From version 5 on, vip-manager takes the VIP down when its member reports that it has no leader. It
@@ -46,7 +46,7 @@ func VIPOutageWarnings(v view.View) []advice.Note {
 
 // vipManagerVersion returns what the program reports, and its path.
 func vipManagerVersion(v view.View, name string) (reported, path string) {
-	h := view.HostOrZero(v, name)
+	h := v.HostOrZero(name)
 	for _, path := range plan.VIPManagerPaths(h) {
 		if reported := h.Facts.Programs[path].Version; reported != "" {
 			return reported, path

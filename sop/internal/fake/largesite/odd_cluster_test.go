@@ -13,14 +13,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
-	"github.com/etcdrill/etcdrill/sop/internal/output"
-	"github.com/etcdrill/etcdrill/sop/internal/output/describe"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
-	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // manyClusters is the smallest site on which the healthy clusters are only counted.
@@ -257,7 +257,7 @@ func TestPausesAreReadFromADistantEtcd(t *testing.T) {
 		op.EtcdLatency = 45 * time.Millisecond
 		v, err := op.Site.Observe(g.T.Context(), view.Scope{})
 		require.NoError(g.T, err)
-		scopes, wereRead := view.PausedScopes(observe.AddPausedScopes(g.T.Context(), op.Site, v))
+		scopes, wereRead := observe.AddPausedScopes(g.T.Context(), op.Site, v).PausedScopes()
 		require.True(g.T, wereRead)
 		require.Len(g.T, scopes, 300)
 	})

@@ -13,10 +13,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 var sites = flag.Int("sites", 3, "how many sites to generate for each task")
@@ -196,7 +196,7 @@ func settingsOf(g *fake.Rig, hosts []string) map[string]settings.Values {
 	require.NoError(g.T, err)
 	all := map[string]settings.Values{}
 	for _, name := range hosts {
-		c, err := view.SettingsOn(v, name)
+		c, err := v.SettingsOn(name)
 		require.NoError(g.T, err)
 		all[name] = without(settings.FirstStart, c.Values)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Change is an argument of Site.Edit. It sets single facts in the finished View.
@@ -62,11 +62,11 @@ func FileOn(name, path string, file host.File) Change {
 // EditFile edits a file on a host. The settings of the next start follow.
 func EditFile(name, path string, edit func(f *host.File)) Change {
 	return func(v *view.View) {
-		file := view.HostOrZero(*v, name).Facts.Files[path]
+		file := v.HostOrZero(name).Facts.Files[path]
 		edit(&file)
 		FileOn(name, path, file)(v)
 		in := view.InstallationOn(*v, name)
-		in.Next, in.Problem = view.SettingsReaderOn(*v, name).Resolve()
+		in.Next, in.Problem = v.SettingsReaderOn(name).Resolve()
 	}
 }
 
@@ -87,7 +87,7 @@ func ConfLine(name, line string) Change {
 
 // Installation edits how etcd is installed on a host.
 func Installation(name string, edit func(in *member.Installation)) Change {
-	return func(v *view.View) { edit(view.ExtrasOf(v).Installations[name]) }
+	return func(v *view.View) { edit(v.Installations[name]) }
 }
 
 // DirOn puts a directory on a host.
