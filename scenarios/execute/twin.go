@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios/judge"
@@ -49,25 +48,7 @@ func adoptTwin(ctx context.Context, t *rig.CapturedTwin, ex *Executor) {
 // because the twin is healthy while production would have no live quorum.
 func RestoreInvocation(name string, data *view.Saved) Invocation {
 	args := []string{"restore", data.Path, "-waive=snapshot-checksum"} // a twin has nothing to lose
-	return Invocation{Args: append(WithWaivers(args, "living-quorum", "snapshot-cluster", "unfenced", "versions", "postgres-leader"), "-confirm=CONSENT"), Name: name, MayRefuse: true}
-}
-
-// WithWaivers returns the command with the named safeguards added to those that it already
-// waives.
-func WithWaivers(args []string, names ...string) []string {
-	waive := strings.Join(names, ",")
-	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool {
-		if more, ok := strings.CutPrefix(w, "-waive="); ok {
-			for _, name := range strings.Split(more, ",") {
-				if !slices.Contains(strings.Split(waive, ","), name) {
-					waive += "," + name
-				}
-			}
-			return true
-		}
-		return strings.HasPrefix(w, "-reason=")
-	})
-	return append(args, "-waive="+waive, "-reason=rehearsal")
+	return Invocation{Args: append(rig.WithWaivers(args, "living-quorum", "snapshot-cluster", "unfenced", "versions", "postgres-leader"), "-confirm=CONSENT"), Name: name, MayRefuse: true}
 }
 
 // installLayout is the first step of a scenario with a layout.

@@ -9,8 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
@@ -81,6 +84,9 @@ var ErrNoExecutable = errors.New("the rig has no etcdrill executable")
 // Ctrl-C, and killed if it does not stop. The error is an infrastructure error; the
 // Outcome says how the process ended.
 func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
+	if len(c.Args) > 0 && c.Args[0] == "enableAuth" { // the lab's own clients are unknown to it, and have a login
+		c.Args = WithWaivers(c.Args, safeguard.UnknownClients)
+	}
 	if r.Executable == "" {
 		return Outcome{}, ErrNoExecutable
 	}
@@ -258,4 +264,22 @@ func newRunIn(state string, earlier []string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// WithWaivers returns the command with the named safeguards added to those that it already
+// waives.
+func WithWaivers(args []string, names ...string) []string {
+	waive := strings.Join(names, ",")
+	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool {
+		if more, ok := strings.CutPrefix(w, "-waive="); ok {
+			for _, name := range strings.Split(more, ",") {
+				if !slices.Contains(strings.Split(waive, ","), name) {
+					waive += "," + name
+				}
+			}
+			return true
+		}
+		return strings.HasPrefix(w, "-reason=")
+	})
+	return append(args, "-waive="+waive, "-reason=rehearsal")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -39,8 +40,9 @@ func activationBy(s plan.Step, own map[string]ownEdits, v view.View) plan.Activa
 	}
 	switch a := s.Act.(type) {
 	case plan.NoteRestore: // its record has the settings of the old members
-		hidesSettings := func(h view.HostView) bool { return settingsNeedRoot(v, h.Name) }
-		return plan.Activation{NeedsRoot: slices.ContainsFunc(v.Hosts, hidesSettings)}
+		return plan.Activation{NeedsRoot: len(observe.MissingWithoutRoot(v)) > 0}
+	case plan.RenewCert: // expired certificates make it another plan
+		return plan.Activation{NeedsRoot: view.CheckReadableOn(v, a.Host, v.LayoutOn(a.Host).Cert) != nil}
 	case plan.Install:
 		if a.File == view.Conf {
 			return copiedSettings(v, a)

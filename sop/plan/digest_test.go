@@ -53,7 +53,7 @@ func TestDigest(t *testing.T) {
 }
 
 // The digest of a reviewed plan is unchanged when the plan is computed again later. That holds also
-// for a review of the same steps without root, unless the dry run says otherwise.
+// for a review without root, unless that has no digest.
 func TestDigestLater(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -69,17 +69,20 @@ func TestDigestLater(t *testing.T) {
 				}
 				reviewed, v, err := explain(g.Operator())
 				require.NoError(t, err)
+				require.NotEmpty(t, reviewed.Digest(v))
 				time.Sleep(2 * time.Second)
 				later, laterView, err := explain(g.Operator())
 				require.NoError(t, err)
 				require.Equal(t, reviewed.Digest(v), later.Digest(laterView))
 
 				plain, plainView, err := explain(g.Plain())
-				if err != nil || len(plain.Steps()) != len(reviewed.Steps()) {
-					return // it is another plan
+				if err != nil || plain.Empty() || reviewed.Empty() {
+					return // no hash is printed, or the run accepts any
 				}
-				if summary := strings.Join(strings.Fields(plain.Summary(plainView)), " "); !strings.Contains(summary, "a value for -expect") {
-					require.Equal(t, reviewed.Digest(v), plain.Digest(plainView), "without root")
+				if digest := plain.Digest(plainView); digest != "" {
+					require.Equal(t, reviewed.Digest(v), digest, "without root")
+				} else {
+					require.Contains(t, strings.Join(strings.Fields(plain.Summary(plainView)), " "), "the value for -expect")
 				}
 			})
 		})

@@ -86,7 +86,7 @@ func (rh *rehearsal) withHistory(_ *execute.Executor, main *execute.Invocation) 
 func (rh *rehearsal) withEarlierPhases(_ *execute.Executor, main *execute.Invocation) []execute.Step {
 	phase := judge.CAPhase(rh.args)
 	if phase != "" {
-		main.Args = execute.WithWaivers(rh.args, "unknown-clients")
+		main.Args = rig.WithWaivers(rh.args, "unknown-clients")
 	}
 	trust := execute.Invocation{Command: "rotateCerts -ca=trust"}
 	sign := execute.Invocation{Command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/judge/changes"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 )
@@ -35,7 +36,7 @@ func twinSetupOf(name string) twinSetup {
 	case "replaceMember", "migrate":
 		return twinSetup{adjust: func(rh *rehearsal, _ *execute.Executor, main *execute.Invocation) []execute.Step {
 			if rh.Data != nil {
-				main.Args = execute.WithWaivers(rh.args, "data-compared") // the twin's members were just started from one file
+				main.Args = rig.WithWaivers(rh.args, "data-compared") // the twin's members were just started from one file
 			}
 			return nil
 		}}
@@ -98,8 +99,8 @@ func twinSetupOf(name string) twinSetup {
 				}
 				// The file is not of the twin's cluster. Production's preflight has checked these.
 				// Its instances of PostgreSQL are not in the twin either.
-				if main.Args = execute.WithWaivers(args, "snapshot-cluster", "last-copy", "versions", "postgres-leader"); rh.Captured == nil {
-					main.Args = execute.WithWaivers(main.Args, "living-quorum", "unfenced")
+				if main.Args = rig.WithWaivers(args, "snapshot-cluster", "last-copy", "versions", "postgres-leader"); rh.Captured == nil {
+					main.Args = rig.WithWaivers(main.Args, "living-quorum", "unfenced")
 				}
 				if rh.Captured != nil && rh.Snapshot != nil && rh.Snapshot.Auth {
 					return []execute.Step{execute.RootLogin()} // production's preflight has checked its own

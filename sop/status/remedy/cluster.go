@@ -257,7 +257,7 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 	snapshotHasAuth := v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth
 	if step.AuthToBeLost(v) != nil || snapshotHasAuth {
 		create = create.With(advice.FlagAuth)
-		loses = "etcd's users and roles other than root: Patroni is locked out until you create its user again"
+		loses = "etcd's users and roles, except for root and those of the known clients"
 	}
 	rebuild := slices.Concat(stopAll(v), forgetGoneHosts(v), []advice.Command{create})
 	if r := predict.SequenceRefusal(v, rebuild); r != nil && r.Safeguard == safeguard.MovedAway {
