@@ -153,7 +153,7 @@ func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) err
 	running, stop := ex.Meter.WithTimeout(ctx, timeout)
 	defer stop()
 	// Without the options, only the last command of several would count.
-	o, err := ex.runShell(running, id, "set -e -o pipefail; "+script, dir)
+	o, err := ex.runShell(running, id, "set -e -o pipefail; "+withFailingNegations(script), dir)
 	switch {
 	case ctx.Err() == nil && running.Err() != nil:
 		return ex.Meter.Excuse(fmt.Errorf("it did not exit within %v", timeout), began, timeout)

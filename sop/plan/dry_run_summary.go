@@ -176,6 +176,9 @@ func joinTitles(titles []string) string {
 	var previous string
 	for _, title := range titles {
 		verb, object, _ := strings.Cut(title, " ")
+		if rest, isPhrase := strings.CutPrefix(object, "up "); isPhrase { // as in "back up"
+			verb, object = verb+" up", rest
+		}
 		switch {
 		case verb == previous && object != "":
 			b.WriteString(", " + object)

@@ -224,7 +224,7 @@ func evenVotersWarning(voters int) advice.Note {
 }
 
 func warnOfUnreachableHost(pl *plan.Plan, v view.View, h string) {
-	left := advice.NoteOn(h, "%s cannot be reached, so its etcd is not stopped and its data is left in place", h)
+	left := advice.NoteOn(h, "%s cannot be reached, so its etcd is not stopped, and its data and credentials are left in place", h)
 	plan.WarnOfFollowUp(pl, v, left.Advise("; when the host is back, run %s", advice.Run(advice.TargetPurgeHost, h)))
 }
 

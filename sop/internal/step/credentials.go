@@ -60,7 +60,7 @@ func KeptCredentials(v view.View, h string) (notes []advice.Note) {
 	}
 	stays := func(file, why string) {
 		if why == "" && hasUnknownClient(v, h) {
-			why = "an unknown program there is connected to etcd, and may use it"
+			why = "an unknown program there is connected to etcd, and may use it; delete the file once it does not"
 		}
 		if why != "" {
 			notes = append(notes, advice.NoteOn(h, "%s stays on %s, because %s", file, h, why).As(advice.Information))

@@ -162,8 +162,12 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 		later = append(later, s.Host)
 	}
 	for _, s := range outside {
+		leave := advice.Say("If the host is not meant to be a member, remove it from " + v.Inventory.Path + ".")
+		if s.Data == view.DataRemoved { // an edit would leave its data and its credentials there
+			leave = advice.Say("If the host is not meant to be a member, finish its removal: %s", advice.RemoveMember(s.Host))
+		}
 		f := advice.Finding{Host: s.Host, Message: s.Host + " is in the inventory but is not a member",
-			Advice: advice.Steps{advice.Say("If the host is not meant to be a member, remove it from " + v.Inventory.Path + "."),
+			Advice: advice.Steps{leave,
 				advice.Do(slices.Concat(clear, add)...).OnlyIf(s.Host + " is meant to be a member")}}
 		switch {
 		case v.Admin.DepartingHosts[s.Host] != "":
