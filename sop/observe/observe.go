@@ -27,7 +27,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	if err := o.readAdminHost(ctx); err != nil {
 		return view.View{}, err
 	}
-	o.scope.Auth = o.scope.Auth || o.carriesAuthOver()
+	o.askForUsersInRebuild()
 	o.expectInstallations()
 
 	hosts := hostsToObserve(o.v, scope, o.last)
@@ -84,11 +84,17 @@ func (o *observation) readAdminHost(ctx context.Context) error {
 	return nil
 }
 
-// carriesAuthOver reports whether a rebuild may enable authentication because the former cluster had it. The users
-// are not listed otherwise, because that request goes through the raft log, and a refused run must change nothing.
-func (o *observation) carriesAuthOver() bool {
-	hadAuth := o.v.Admin.RecordedLostAuth != nil || o.last.ObservedAuth.Enabled
-	return o.run.Founds && hadAuth
+// askForUsersInRebuild lists the users if a rebuild may enable authentication because the former cluster had it.
+// They are not listed otherwise: that request goes through the raft log, and a refused run must change nothing.
+func (o *observation) askForUsersInRebuild() {
+	if !o.run.Founds {
+		return
+	}
+	// This is remembered, because the step that enables authentication deletes the record and then waits for the list.
+	if (o.v.Admin.RecordedLostAuth != nil || o.last.ObservedAuth.Enabled) && !o.hadAuth.Swap(true) {
+		o.scope.Still = false // the members' last answers have no list
+	}
+	o.scope.Auth = o.scope.Auth || o.hadAuth.Load()
 }
 
 // expectInstallations decides where to look: where the last observation and the inventory put each member.

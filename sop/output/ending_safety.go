@@ -46,7 +46,7 @@ func (o Ending) verdict(began plan.Plan, open []plan.Step) (line string, failure
 	if len(failures) == 0 {
 		return ofCluster.text, nil
 	}
-	outcome := "etcd is running"
+	outcome := "the cluster is running"
 	if o.Err == nil {
 		outcome = "the goal is reached"
 	}

@@ -27,6 +27,16 @@ func (p CreateCluster) inheritsAuth(v view.View, rebuild bool) bool {
 	return (rebuild || isLostCluster(v)) && step.AuthToBeLost(v) != nil
 }
 
+// unrecordedAuth returns the authentication that a rebuild still has to enable, if another admin host began it.
+func (p CreateCluster) unrecordedAuth(v view.View) *view.LostAuth {
+	token, _ := health.UnfinishedCreateToken(v)
+	beganHere := token == p.Token || len(p.interrupted) > 0 || v.Admin.UnfinishedRun.Procedure != ""
+	if p.NoAuth || beganHere || v.Admin.RecordedLostAuth != nil {
+		return nil
+	}
+	return step.AuthOfUnrecordedRebuild(v)
+}
+
 // isLostCluster reports whether a cluster is recorded, and no host has anything of it to take down.
 func isLostCluster(v view.View) bool {
 	return v.Admin.ClusterID != 0 && len(guard.HostsWithEtcd(v)) == 0
@@ -119,8 +129,23 @@ func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []advice.No
 	case !p.Auth && why != "":
 		return advice.NewNotes("authentication is off in the new cluster, although " + why + ". To enable it, add -auth")
 	case p.Auth && lost != nil:
-		return advice.NewNotes("authentication stays on, but only root and the users of known clients are created again; " +
-			step.DescribeLostAuth(lost, v))
+		return lostUsersWarning(v, lost)
 	}
 	return nil
+}
+
+// lostUsersWarning names the users that a rebuild does not create again.
+func lostUsersWarning(v view.View, lost *view.LostAuth) []advice.Note {
+	const kept = "authentication stays on, but only root and the users of known clients are created again"
+	if len(lost.Users) == 0 {
+		return advice.NewNotes(kept)
+	}
+	others := slices.DeleteFunc(slices.Clone(lost.Users), func(user string) bool {
+		logsInAs := func(c plan.ClientCredentials) bool { return c.User == user && hasOwnUser(c) }
+		return user == view.RootName || slices.ContainsFunc(plan.ClientLogins(v), logsInAs)
+	})
+	if len(others) == 0 {
+		return nil
+	}
+	return advice.NewNotes(kept + "; " + step.DescribeLostAuth(&view.LostAuth{Users: others}, v))
 }

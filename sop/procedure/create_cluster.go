@@ -107,26 +107,29 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		pl.Finishes = resumed
 	}
 	rebuild, command := work == rebuildCluster, p.String()
-	p.Auth = p.Auth || p.inheritsAuth(v, rebuild)
+	unrecorded := p.unrecordedAuth(v)
+	addStages(&pl, step.RecordAuth(unrecorded)...)
+	p.Auth = p.Auth || unrecorded != nil || p.inheritsAuth(v, rebuild)
 	if rebuild {
 		var err error
 		if v, err = p.tearDown(&pl, v, command); err != nil {
 			return plan.Plan{}, err
 		}
 	} else if isLostCluster(v) {
-		addStages(&pl, step.RecordAuth(v)...)
+		addStages(&pl, step.RecordAuth(step.AuthToBeLost(v))...)
 	}
 	data, canPause := emptyData(v, token), p.canPause(v, rebuild)
+	getsUsers := data.isSeeded || unrecorded != nil
 	pl.Needs = slices.Concat(pl.Needs,
 		step.NewClusterSafeguards(v, token),
 		founderSafeguards(v, token, rebuild),
-		p.authSafeguards(v, rebuild),
+		p.authSafeguards(v, rebuild || unrecorded != nil),
 		p.clientSafeguards(v, data),
 		seedSafeguards(v, data, canPause),
 	)
 	plan.Warn(&pl, v, p.authChangeWarnings(v, rebuild)...)
-	plan.Warn(&pl, v, p.authWarnings(v, data.isSeeded)...)
-	addStages(&pl, p.buildStages(v, data, canPause)...)
+	plan.Warn(&pl, v, p.authWarnings(v, getsUsers)...)
+	addStages(&pl, p.buildStages(v, data, canPause, getsUsers)...)
 	p.reconnectPostgres(&pl, v, data)
 	return step.UnlessDone(pl, v), nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // buildStages returns the stages that turn blank hosts into a cluster that is ready for use.
-func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.Safeguard) []plan.Stage {
+func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.Safeguard, getsUsers bool) []plan.Stage {
 	id := view.ExpectedClusterID(v, data.record.Token)
 	// Fix the hosts at planning time. A host that is unreachable in a later observation must
 	// not count as done.
@@ -23,11 +23,10 @@ func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.S
 			prepareFounders(v, data.record.Token, formed),
 		},
 		seedForPatroni(v, data, canPause),
-		[]plan.Stage{
-			startFounders(v, data, id, formed),
-			updateFounderFiles(v, data, formed),
-		},
-		p.authStages(v, formed, data.isSeeded),
+		[]plan.Stage{startFounders(v, data, id, formed)},
+		// Before the files are updated: until then, they show any admin host that the cluster is not complete.
+		p.authStages(v, formed, getsUsers),
+		[]plan.Stage{updateFounderFiles(v, data, formed)},
 	)
 	// Last on the members: until the ID is recorded, a rerun resumes this creation.
 	last := &stages[len(stages)-1]

@@ -30,22 +30,38 @@ func AuthToBeLost(v view.View) *view.LostAuth {
 // showsSignsOfAuth judges a cluster that cannot be asked: by etcd.pass, by its last snapshot, or else by the
 // passwords of root and of its clients.
 func showsSignsOfAuth(v view.View) bool {
-	hasPasswordFile := func(h inventory.Host) bool { return guard.PasswordPath(v, h.Name) != "" }
-	lacksLogin := func(c plan.ClientCredentials) bool { return plan.LacksLogin(v, c) }
 	switch {
 	case v.Admin.ClusterID == 0 && len(guard.HostsWithEtcd(v)) == 0:
 		return false
-	case slices.ContainsFunc(v.Wanted.Hosts, hasPasswordFile), v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth:
+	case anyMemberHasPasswordFile(v), v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth:
 		return true
-	case health.CreateUnfinished(v), slices.ContainsFunc(plan.ClientLogins(v), lacksLogin):
+	case health.CreateUnfinished(v), anyClientLacksLogin(v):
 		return false
 	}
 	return v.Wanted.RootPassword != ""
 }
 
+// AuthOfUnrecordedRebuild returns the authentication of the cluster that an interrupted rebuild has replaced, for an
+// admin host that has no record of that run. It is nil unless the members have etcd.pass and every client has a login.
+func AuthOfUnrecordedRebuild(v view.View) *view.LostAuth {
+	on, _ := v.AuthEnabled()
+	isHalfDone := health.CreateUnfinished(v) && !health.AnyMemberHasJoined(v)
+	if on || !isHalfDone || !anyMemberHasPasswordFile(v) || anyClientLacksLogin(v) {
+		return nil
+	}
+	return &view.LostAuth{}
+}
+
+func anyMemberHasPasswordFile(v view.View) bool {
+	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return guard.PasswordPath(v, h.Name) != "" })
+}
+
+func anyClientLacksLogin(v view.View) bool {
+	return slices.ContainsFunc(plan.ClientLogins(v), func(c plan.ClientCredentials) bool { return plan.LacksLogin(v, c) })
+}
+
 // RecordAuth is the stage that records the users of a cluster before it is stopped.
-func RecordAuth(v view.View) []plan.Stage {
-	lost := AuthToBeLost(v)
+func RecordAuth(lost *view.LostAuth) []plan.Stage {
 	if lost == nil {
 		return nil
 	}

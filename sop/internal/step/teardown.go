@@ -177,7 +177,7 @@ func TearDown(v view.View, stamp string) []plan.Stage {
 			aside = append(aside, SetAside(h, d, stamp))
 		}
 	}
-	stages := slices.Concat(SnapshotBeforeTeardown(v, time.Time{}), RecordAuth(v), StopAll(v))
+	stages := slices.Concat(SnapshotBeforeTeardown(v, time.Time{}), RecordAuth(AuthToBeLost(v)), StopAll(v))
 	stages = append(stages, plan.Stage{Title: "set the data aside", Steps: InParallel(aside)})
 	return append(stages, ForgetCluster("delete the record of the old cluster"))
 }

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/health/service"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
@@ -252,11 +254,14 @@ func permissionDenied(v view.View, s view.MemberState) *advice.Finding {
 
 func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 	f, shown := startAfter(s, "Remove the cause."), health.MemberService(v, s).Cause()
+	_, isOfSystemd := servicelog.StartFailureOf(s.Unit.Exit)
 	switch missing := unitStartCause(v, s); {
 	case missing != "":
 		f.Cause = advice.KnownCause(missing)
 	case shown.Cause != "" && (s.Crash.Line == "" || !shown.IsLogged):
 		explainBy(f, shown)
+	case isOfSystemd:
+		f.Cause = advice.KnownCause(service.CauseUnitNotApplied)
 	case s.Crash.Line == "" && s.Data == view.DataUnknown:
 		f.Cause = advice.UnknownCause()
 		f.Instruct("Only root can read its log and its data directory.")

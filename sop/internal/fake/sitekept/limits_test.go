@@ -124,6 +124,31 @@ func TestARebuildFindsRootsPasswordOnTheMembers(t *testing.T) {
 	})
 }
 
+func TestAnotherAdminHostFinishesARebuildWithAuthentication(t *testing.T) {
+	for _, step := range []plan.StepID{plan.StepWriteConfig, plan.StepAddRootRole, plan.StepSetStateExisting} {
+		t.Run(string(step), func(t *testing.T) {
+			onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
+				first := g.AsRoot()
+				first.On = func(r journal.Record) {
+					if r.StepID == step && r.State == journal.Answered {
+						first.Dead.Store(true)
+					}
+				}
+				_, err := first.Do(rebuild(g))
+				require.ErrorIs(g.T, err, fake.ErrKilled)
+				time.Sleep(time.Minute)
+				require.NoError(g.T, os.RemoveAll(first.Site.StateDir().Path))
+				for _, m := range g.World.Machines { // as the refusal advises
+					m.Claim.Token = ""
+				}
+				run(g, rebuild(g))
+				require.True(g.T, g.Etcd().Auth)
+				require.Empty(g.T, g.LockedOutClients())
+			})
+		})
+	}
+}
+
 func TestARebuildAfterTheLossOfTheCA(t *testing.T) {
 	s := pigstySite(ownCA, false)
 	s.PeerPair = false

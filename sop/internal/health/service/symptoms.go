@@ -154,6 +154,9 @@ func (s Service) describeConnections() string {
 
 var signalNames = map[int]string{6: " (SIGABRT)", 7: " (SIGBUS)", 9: " (SIGKILL)", 11: " (SIGSEGV)", 15: " (SIGTERM)"}
 
+// CauseUnitNotApplied is the cause of an exit status that systemd sets before the program runs.
+const CauseUnitNotApplied = "systemd cannot run the program as its unit says."
+
 // ending says how the last run of a unit ended.
 func (s Service) ending() Symptom {
 	exit := s.lastExit()
@@ -185,7 +188,7 @@ func (s Service) ending() Symptom {
 	case isOfSystemd:
 		return Symptom{
 			Seen:   fmt.Sprintf("%s has exited with status %d/%s%s", s, status, failure.Step, result),
-			Cause:  "systemd cannot run the program as its unit says.",
+			Cause:  CauseUnitNotApplied,
 			Manual: "Check " + failure.Directive + " in the unit and its drop-ins.",
 		}
 	case status == 0:
