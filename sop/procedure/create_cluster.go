@@ -130,7 +130,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	plan.Warn(&pl, v, p.authChangeWarnings(v, rebuild)...)
 	plan.Warn(&pl, v, p.authWarnings(v, getsUsers)...)
 	addStages(&pl, p.buildStages(v, data, canPause, getsUsers)...)
-	p.reconnectPostgres(&pl, v, data)
+	p.reconnectPostgres(&pl, v, data, getsUsers)
 	return step.UnlessDone(pl, v), nil
 }
 

@@ -48,8 +48,8 @@ func (p CreateCluster) canPause(v view.View, rebuild bool) plan.Safeguard {
 }
 
 // reconnectPostgres adds what the PostgreSQL clusters need once an empty cluster is running.
-func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberData) {
-	lockedOut := p.lockedOutHosts(v, d.isSeeded)
+func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberData, getsUsers bool) {
+	lockedOut := p.lockedOutHosts(v, getsUsers)
 	var resume []plan.Step
 	if d.isSeeded || d.lacksSeed(v) {
 		resume = step.ResumeScopes(v, view.ExpectedClusterID(v, d.record.Token), view.Saved{})
