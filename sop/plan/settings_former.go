@@ -31,7 +31,7 @@ func configsOnHosts(v view.View) (inUse, copies []MemberConfig, unknown []error)
 		case !hv.Reachable():
 		case in.Problem != nil && hv.Facts.Files[in.Conf].Exists:
 			unknown = append(unknown, RefuseUnknownSettings(h.Name, in.Problem))
-		case !in.Own() && !v.IsRebuilt(h.Name):
+		case !in.Own() && !v.IsRebuilt(h.Name), v.DiscoveryOn(h.Name) == nil:
 		case v.DiscoveryOn(h.Name).Origin == member.FromHost:
 			inUse = append(inUse, configFoundOn(v, h.Name))
 		default:

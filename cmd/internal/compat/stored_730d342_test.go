@@ -50,7 +50,6 @@ func TestUnfinishedRestoreOpens(t *testing.T) {
 	var first journal.Record
 	journal := read(t, find(t, dir, ".etcdrill/runs/*-restore/journal.jsonl")[0])
 	require.NoError(t, json.NewDecoder(bytes.NewReader(journal)).Decode(&first))
-	//lint:ignore SA1019 programs of earlier releases call it
 	_, interrupted := site.Observer().StateDir().History().InterruptedAt(first.Procedure, now)
 	require.True(t, interrupted, "the killed restore is resumed")
 }

@@ -151,11 +151,9 @@ func TestAdminStateOpens(t *testing.T) {
 	require.NotEmpty(t, a.CA)
 	require.ElementsMatch(t, []string{"etcd-1", "etcd-2", "etcd-3", "etcd-4"}, slices.Collect(maps.Keys(a.Issued)))
 
-	//lint:ignore SA1019 programs of earlier releases call it
 	began, interrupted := site.Observer().StateDir().History().InterruptedAt("restart", now)
 	require.True(t, interrupted, "the killed restart is resumed")
 	require.Equal(t, "16:02:58", began.Format(time.TimeOnly))
-	//lint:ignore SA1019 programs of earlier releases call it
 	_, interrupted = site.Observer().StateDir().History().InterruptedAt("addMember 10.10.10.13", now)
 	require.False(t, interrupted)
 

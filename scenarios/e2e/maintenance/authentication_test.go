@@ -123,7 +123,6 @@ func TestRestoreWithUsers(t *testing.T) {
 	}
 	denied := func(user, password string) procedure.Restore {
 		p := labtest.Restore(t, file)
-		//lint:ignore SA1019 programs of earlier releases call it
 		if err := snapshotfile.SnapshotAdmits(file, user, password); err != nil {
 			p.Denied = err.Error()
 		}
