@@ -68,6 +68,7 @@ func ReleasedTitle(m Moment) string {
 func rewordedTitles() map[plan.StepID][]string {
 	refresh := []string{"update ", "refresh "}
 	return map[plan.StepID][]string{
+		plan.StepRemoveKey:            {"remove the key"},
 		plan.StepWaitCaughtUp:         {"wait until caught up"},
 		plan.StepTransferLeader:       {"hand over the leadership"},
 		plan.StepRecordClusterID:      {"remember the cluster's ID"},

@@ -25,7 +25,7 @@ type Ending struct {
 	Then []string
 
 	Reruns    bool           // unless the command succeeds, it runs again once the faults are removed
-	MayStop   bool           // with rerun: that run may fail too
+	MayStop   bool           // with Reruns: that run may fail too
 	Diagnosis *DiagnosisTest // the last command is status, and its advice is followed
 }
 

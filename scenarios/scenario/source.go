@@ -74,10 +74,13 @@ func (s Scenario) Source() string {
 		fmt.Fprintf(&b, "// Inspections: %s; add it by hand\n", look.Name)
 	}
 	if d := s.Ending.Diagnosis; d != nil {
-		fmt.Fprintf(&b, "// diagnosis: the remedy of %s was followed; add it by hand\n", d.ID)
+		fmt.Fprintf(&b, "// Diagnosis: the remedy of %s was followed; add it by hand\n", d.ID)
 	}
 	if s.Start.Inventory != nil {
 		fmt.Fprintf(&b, "// Inventory: %q; add it by hand\n", s.Start.Inventory.Path)
+	}
+	if s.Start.Capture != nil {
+		fmt.Fprintf(&b, "// Capture: %q; add it by hand\n", s.Start.Capture.Path)
 	}
 	if s.FinalState != nil {
 		b.WriteString("// FinalState: it was compared with that of the sweep's uninterrupted run\n")
@@ -129,6 +132,9 @@ func (s Start) startSource() string {
 	if s.Users {
 		parts = append(parts, "Users: true")
 	}
+	if s.ForScripts {
+		parts = append(parts, "ForScripts: true")
+	}
 	if s.Deputy {
 		parts = append(parts, "Deputy: true")
 	}
@@ -179,6 +185,12 @@ func (e Ending) endingSource() string {
 	}
 	if e.Then != nil {
 		parts = append(parts, fmt.Sprintf("Then: %#v", e.Then))
+	}
+	if e.Reruns {
+		parts = append(parts, "Reruns: true")
+	}
+	if e.MayStop {
+		parts = append(parts, "MayStop: true")
 	}
 	return "Ending{" + strings.Join(parts, ", ") + "}"
 }
