@@ -155,7 +155,7 @@ func TestWrongMemberIsTheFirstCause(t *testing.T) {
 	row := rows(t, concludedReasons, scriptBegins, scriptFails, connectsTo(A), statusFinds("member-wiped", A))
 	row("it removes C, and wipes A",
 		"wrong-member: the script removed C from the member list, but it cleared the data of A, which is still a member | "+onlyStatus, removesC)
-	row("it removes nobody", onlyStatus, votersAre(all))
+	row("it removes no member", onlyStatus, votersAre(all))
 	row("it has worked on C too", onlyStatus, removesC, connectsTo(C))
 	row("C had crashed", onlyStatus, removesC, faultOn(C))
 	row("a fault may have wiped A", onlyStatus, removesC, faultOn(A))

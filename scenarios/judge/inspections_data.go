@@ -60,17 +60,17 @@ func (ev *Evidence) RecordAcked(key string, revision int64) {
 // that the restore reported as lost. It saves their list with the run.
 func LossAsReported() Inspection {
 	return NewInspection("loss-as-told", func(ctx context.Context, ev *Evidence) error {
-		var told view.Restoring
+		var record view.Restoring
 		if b, err := os.ReadFile(filepath.Join(ev.Rig.State(), "restore."+ev.Rig.Group)); err != nil {
 			return fmt.Errorf("%w: read the record of the restore: %w", rig.ErrInfrastructure, err)
-		} else if err := json.Unmarshal(b, &told); err != nil {
+		} else if err := json.Unmarshal(b, &record); err != nil {
 			return fmt.Errorf("read the record of the restore: %w", err)
 		}
 		found, err := ev.keptKeys(ctx, ev.Members[0])
 		if err != nil {
 			return err
 		}
-		l := rules.LossOf(told, ev.acked, found)
+		l := rules.LossOf(record, ev.acked, found)
 		return errors.Join(result.WriteJSON(ev.Dir.Path("lost.json"), l), rules.LossAsReported(l, ev.acked))
 	})
 }

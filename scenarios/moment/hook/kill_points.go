@@ -19,7 +19,7 @@ import (
 // action is answered, however often earlier steps were retried. The hook appends a line of JSON
 // to the file at path for each point that it reaches. Either may be empty; if both are, the
 // hook is nil. Write errors are printed.
-func KillPoints(at, path string, tell io.Writer) (func(engine.Point), error) {
+func KillPoints(at, path string, stderr io.Writer) (func(engine.Point), error) {
 	if at == "" && path == "" {
 		return nil, nil
 	}
@@ -41,7 +41,7 @@ func KillPoints(at, path string, tell io.Writer) (func(engine.Point), error) {
 	lines := json.NewEncoder(out)
 	return func(p engine.Point) {
 		if err := lines.Encode(p); err != nil {
-			fmt.Fprintf(tell, "record kill points: %v\n", err)
+			fmt.Fprintf(stderr, "record kill points: %v\n", err)
 		}
 		if p.N == n || at != "" && p.StepID == step && p.State == journal.Answered {
 			_ = unix.Kill(os.Getpid(), unix.SIGKILL)
