@@ -28,14 +28,16 @@ func (s *session) showPlan(ctx context.Context, p plan.Procedure) error {
 	if err != nil {
 		return fail(err)
 	}
-	hash := plan.Digest(v)
+	hash := engine.DigestOf(p, plan, v)
 	patch, err := plan.Patch(v)
 	if err != nil {
 		return fail(err)
 	}
 	if s.call.Bool("json") {
-		rec := plan.Record(p.String(), v, r.Waive...)
+		rec := dryRunRecord{PlanRecord: plan.Record(p.String(), v, r.Waive...)}
+		rec.Hash = hash
 		rec.Patch = patch
+		rec.Outlook, _ = outlookOf(p)
 		if err := s.printJSON(rec); err != nil {
 			return fail(err)
 		}
@@ -45,11 +47,11 @@ func (s *session) showPlan(ctx context.Context, p plan.Procedure) error {
 			hint = ""
 		}
 		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed%s)\n", p, hint)
-		fmt.Fprint(s.Stdout, s.planText(plan, v), patch, s.planEnding(plan, v))
+		fmt.Fprint(s.Stdout, s.dryRunText(p, plan, v), patch, s.planEnding(plan, hash))
 		fmt.Fprint(s.Stderr, s.resolutionText(p, res, plan.Objections(v, r.Waive...)))
 	}
 	switch reviewed := s.call.Text("expect"); {
-	case reviewed == "", reviewed == hash:
+	case reviewed == "", reviewed == hash, reviewed == plan.Digest(v):
 	case hash == "":
 		return failed(errors.New("-expect cannot be checked, because only root can read a part of this plan; add -sudo"))
 	default:
@@ -70,6 +72,27 @@ func (s *session) resolutionText(p plan.Procedure, res engine.Result, refusals [
 	return "\nTo resolve " + which + ":\n" + s.ending(p, res, refusals[0]).ResolutionText()
 }
 
+// A dryRunRecord is the output of -plan -json.
+type dryRunRecord struct {
+	plan.PlanRecord
+	plan.Outlook
+}
+
+func outlookOf(p plan.Procedure) (_ plan.Outlook, isList bool) {
+	if list, isList := plan.ProcedureAs[engine.Sequence](p); isList {
+		return list.Outlook(), true
+	}
+	return plan.Outlook{}, false
+}
+
+// dryRunText is planText, with the last lines of a list if the procedure is one.
+func (s *session) dryRunText(p plan.Procedure, pl plan.Plan, v view.View) string {
+	if outlook, isList := outlookOf(p); isList {
+		return pl.ListText(v, outlook, s.call.Bool("verbose"), waived(s.call)...)
+	}
+	return s.planText(pl, v)
+}
+
 // planText is the plan for a reviewer, or with -verbose every step with its manual command.
 func (s *session) planText(plan plan.Plan, v view.View) string {
 	if s.call.Bool("verbose") || plan.Empty() {
@@ -79,7 +102,7 @@ func (s *session) planText(plan plan.Plan, v view.View) string {
 }
 
 // planEnding returns the commands that can follow a dry run.
-func (s *session) planEnding(plan plan.Plan, v view.View) string {
+func (s *session) planEnding(plan plan.Plan, hash string) string {
 	if plan.Empty() {
 		return ""
 	}
@@ -90,7 +113,7 @@ func (s *session) planEnding(plan plan.Plan, v view.View) string {
 	if plan.Consent != nil {
 		fmt.Fprintf(&b, "consent: %s\n", plan.Consent.ByHand(s.command))
 	}
-	if hash := plan.Digest(v); hash != "" {
+	if hash != "" {
 		fmt.Fprintf(&b, "reviewed: %s -expect=%s\n", s.command, hash)
 	}
 	return b.String()

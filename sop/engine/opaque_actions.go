@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,10 +83,14 @@ func describeOpaque(v view.View, a plan.Act) string {
 	case !plan.TakesDown(a):
 		return "etcdrill cannot tell what this command does: " + a.String()
 	}
-	text := "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
-	if guard.IsReboot(a) {
-		text = "the run includes a reboot on " + plan.HostOfAct(a)
+	if name := plan.HostOfAct(a); guard.IsReboot(a) {
+		text := "the run includes a reboot on " + name
+		if services := v.ServicesOn(name); len(services) > 0 {
+			text += ", which takes down " + strings.Join(services, ", ")
+		}
+		return text
 	}
+	text := "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
 	if v.PostgresStateOn(plan.HostOfAct(a)).Leads() {
 		text += "; that host has a PostgreSQL primary"
 	}

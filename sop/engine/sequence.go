@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,14 +20,30 @@ import (
 type Sequence interface {
 	plan.Procedure
 	// Open finds out what remains, and changes nothing. It returns the part that decides whether a run can begin.
-	Open(ctx context.Context, s *observe.Observer, v view.View) (plan.Procedure, error)
+	Open(ctx context.Context, s *observe.Observer, v view.View, explain Explainer) (plan.Procedure, error)
 	// Outline returns the plan of the whole, given the plan of that part.
 	Outline(decisive plan.Plan, v view.View) plan.Plan
+	// Outlook returns what a dry run says besides the last Outline.
+	Outlook() plan.Outlook
+	// FirstDigest returns the digest with which the unfinished run began. It is empty if there is none, or if
+	// that review does not cover what remains.
+	FirstDigest(v view.View) string
 	// HasStoppedMember reports whether an earlier run has left a member stopped. No safeguard of a later part
 	// may then keep the run from beginning.
 	HasStoppedMember() bool
 	// RunParts runs what remains. The run holds the lock, and has made the observation v since it took it.
 	RunParts(ctx context.Context, v view.View, parts Parts) error
+}
+
+// An Explainer makes the dry run of one part.
+type Explainer func(ctx context.Context, p plan.Procedure) (plan.Plan, view.View, error)
+
+// DigestOf returns the value for -expect. A Sequence keeps its own until it is finished.
+func DigestOf(p plan.Procedure, pl plan.Plan, v view.View) string {
+	if sequence, isSequence := plan.ProcedureAs[Sequence](p); isSequence {
+		return cmp.Or(sequence.FirstDigest(v), pl.Digest(v))
+	}
+	return pl.Digest(v)
 }
 
 // Parts runs the parts of a Sequence.
@@ -83,7 +100,7 @@ func (r *Runner) openRun(ctx context.Context, p plan.Procedure) (*run, error) {
 	if run.view, err = run.observer.Observe(ctx, fact.Scope(fact.EveryHost)); err != nil {
 		return run, err
 	}
-	decisive, err := sequence.Open(ctx, r.Site.Observer(), run.view)
+	decisive, err := sequence.Open(ctx, r.Site.Observer(), run.view, r.withoutJournal().Explain)
 	if err != nil {
 		return run, err
 	}
@@ -118,6 +135,10 @@ func (r *Runner) doSequence(ctx context.Context, p plan.Procedure) (Result, erro
 func (r *run) beginSequence(ctx context.Context) error {
 	if err := r.observeAndPlan(ctx); err != nil {
 		return err
+	}
+	if reviewed := r.Expect; reviewed != "" && reviewed == r.sequence.FirstDigest(r.view) {
+		r.Expect = r.plan.Digest(r.view) // what remains of the reviewed plan
+		defer func() { r.Expect = reviewed }()
 	}
 	if err := r.announce(); err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
@@ -44,6 +43,10 @@ type execution struct {
 	// leftStopped is the host whose member a run has left stopped that is now given up.
 	leftStopped string
 
+	forecasts  map[*Step]forecast // of the later built-in procedures
+	withOthers view.View          // has the hosts that only later parts are about; zero if there are none
+	outline    *outline
+
 	decisive   *part          // see decisivePart
 	current    *part          // the part that has its turn, or has had the last one
 	last       plan.Procedure // the built-in procedure that has run last, if the last part was one
@@ -66,7 +69,7 @@ func (e *execution) Unwrap() plan.Procedure { return e.last }
 func (e *execution) name() string { return e.book.target.Name }
 
 // Open implements engine.Sequence.
-func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.View) (plan.Procedure, error) {
+func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.View, explain engine.Explainer) (plan.Procedure, error) {
 	*e = execution{book: e.book, call: e.call, twinSettings: e.twinSettings, site: site, first: v}
 	e.reads = newReader(ctx, site)
 	if err := e.readRecord(ctx, v); err != nil {
@@ -86,6 +89,9 @@ func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.Vie
 	e.decisive = decisivePart(e.remainingParts())
 	if e.decisive == nil {
 		e.decisive = &part{e: e}
+	}
+	if err := e.lookAhead(ctx, explain); err != nil {
+		return nil, err
 	}
 	return e.procedureOf(ctx, e.decisive, e.call.Began)
 }
@@ -112,8 +118,8 @@ func (e *execution) listSteps(v view.View) (*Runbook, error) {
 func checkHosts(list *Runbook, v view.View) error {
 	var named []string
 	for _, s := range list.steps {
-		for _, arg := range s.call.Args {
-			named = append(named, strings.Split(arg, ",")...)
+		if s.changesMembers() {
+			named = append(named, s.namedHosts()...)
 		}
 	}
 	var mistakes []error
@@ -368,9 +374,9 @@ func (e *execution) startMember(ctx context.Context, name string, v view.View) e
 // runFinalSteps tries each step of Finally as a part of its own.
 func (e *execution) runFinalSteps(ctx context.Context) error {
 	var failures []error
-	for _, s := range e.list.finalSteps {
+	for _, p := range e.finalParts() {
 		e.noteChange()
-		p := &part{e: e, steps: []*Step{s}, isRunning: true, isFinal: true}
+		p.isRunning = true
 		built, err := e.procedureOf(context.WithoutCancel(ctx), p, e.site.Now())
 		if err == nil {
 			err = e.parts.CleanUp(ctx, built)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -23,13 +22,34 @@ import (
 // unplannedID is no built-in ID, so the digest of the outline depends on the title, which has the arguments.
 const unplannedID plan.StepID = "procedure"
 
+// An outline is that plan while it is made.
+type outline struct {
+	plan.Plan
+	e       *execution
+	view    view.View
+	earlier []*Step // the steps so far that have something to do
+	// later are the parts after the decisive one that could be planned.
+	later     []laterPart
+	unplanned []string
+	reboots   []plan.Reboot
+}
+
+type laterPart struct {
+	step *Step
+	forecast
+}
+
 // Plan returns what remains, for the last lines of a run.
 func (e *execution) Plan(v view.View) (pl plan.Plan, _ error) {
 	if e.list == nil {
 		return pl, errors.New("a runbook needs a Runner")
 	}
 	for _, p := range e.remainingParts() {
-		e.addPart(&pl, p, v)
+		planned, isPlanned := planAhead(p, v)
+		if !isPlanned {
+			planned.Stages = laterStages(p)
+		}
+		pl.Stages = append(pl.Stages, planned.Stages...)
 	}
 	return pl, nil
 }
@@ -37,55 +57,199 @@ func (e *execution) Plan(v view.View) (pl plan.Plan, _ error) {
 // Outline implements engine.Sequence.
 func (e *execution) Outline(decisive plan.Plan, v view.View) plan.Plan {
 	parts := e.remainingParts()
+	o := &outline{Plan: decisive, e: e, view: v}
+	e.outline = o
 	hasOnlyDecisive := len(parts) <= 1
 	if decisive.Empty() && hasOnlyDecisive && e.found == nil && e.marker == nil {
 		return decisive
 	}
-	pl := decisive
-	pl.Stages, pl.ReadOnly = nil, false
-	pl.Stamp = plan.Stamp(e.call.Began)
+	o.Stages, o.ReadOnly = nil, false
+	o.Stamp = plan.Stamp(e.call.Began)
+	if o.Expected != "" && !hasOnlyDecisive {
+		o.Expected = "for " + e.decisive.steps[0].describe() + ", " + o.Expected
+	}
 	if e.leftStopped != "" {
-		pl.Stages = append(pl.Stages, laterStage(plan.StepStart, "start etcd on "+e.leftStopped))
+		o.Stages = append(o.Stages, laterStage(plan.StepStart, "start etcd on "+e.leftStopped))
 	}
-	e.addParts(&pl, parts, decisive, v)
-	for _, s := range e.list.finalSteps {
-		before := len(pl.Stages)
-		e.addPart(&pl, &part{e: e, steps: []*Step{s}, isFinal: true}, v)
-		pl.Stages[before].Title += ", however the run ends"
+	for _, p := range parts {
+		o.add(p, decisive)
 	}
-	if pl.Empty() {
-		pl.Stages = []plan.Stage{laterStage("forget-runbook", "forget the record of the unfinished run")}
+	for _, p := range e.finalParts() {
+		before := len(o.Stages)
+		o.add(p, decisive)
+		o.Stages[before].Title += ", however the run ends"
 	}
-	pl.Needs = slices.Concat(e.firstSafeguards(), pl.Needs)
-	e.addConsent(&pl, v)
-	e.addNotes(&pl, v)
-	return pl
+	if o.Empty() {
+		o.Stages = []plan.Stage{laterStage("forget-runbook", "forget the record of the unfinished run")}
+	}
+	o.Needs = slices.Concat(e.firstSafeguards(), o.Needs)
+	e.addConsent(&o.Plan, v)
+	e.addNotes(&o.Plan, v)
+	e.coverWholeList(&o.Plan, v)
+	e.noteReview(o.Plan, v)
+	return o.Plan
 }
 
-func (e *execution) addParts(pl *plan.Plan, parts []*part, decisive plan.Plan, v view.View) {
-	isBeforeDecisive := true
-	var unplanned []string
-	for _, p := range parts {
-		first := p.steps[0]
-		switch {
-		case first == e.decisive.steps[0]:
-			isBeforeDecisive = false
-			pl.Stages = append(pl.Stages, stagesOf(p, decisive)...)
-		case isBeforeDecisive && first.isSnapshot():
-			planned := e.planSnapshot(p, v)
-			pl.Needs = slices.Concat(planned.Needs, pl.Needs)
-			pl.Stages = append(pl.Stages, stagesOf(p, planned)...)
-		default:
-			e.addPart(pl, p, v)
-			if p.isBuiltIn() {
-				unplanned = textfmt.AppendNew(unplanned, first.call.Target)
-			}
+// Outlook implements engine.Sequence.
+func (e *execution) Outlook() plan.Outlook {
+	outlook := plan.Outlook{Unplanned: e.outline.unplanned, Reboots: e.outline.reboots}
+	for _, p := range e.outline.later {
+		if refusals := p.refusals(p.step); len(refusals) > 0 {
+			outlook.Doubts = append(outlook.Doubts, fmt.Sprintf("%s, unless an earlier step changes this: %s: %s",
+				p.step.describe(), refusals[0].Safeguard, plan.DescribeFound(refusals[0])))
 		}
 	}
-	if len(unplanned) > 0 {
-		plan.Warn(pl, v, advice.Notef("this plan leaves out the steps, restarts and safeguards of %s, "+
-			"which depend on earlier steps", strings.Join(unplanned, ", ")).As(advice.Information))
+	return outlook
+}
+
+func (o *outline) add(p *part, decisive plan.Plan) {
+	hasNothingToDo := false
+	switch {
+	case o.e.isDecisive(p):
+		o.Stages = append(o.Stages, stagesOf(p, decisive)...)
+		hasNothingToDo = decisive.Empty()
+	case o.e.isLeadingSnapshot(p):
+		planned := o.e.planSnapshot(p, o.view)
+		o.Needs = slices.Concat(planned.Needs, o.Needs)
+		o.Stages = append(o.Stages, stagesOf(p, planned)...)
+	case p.isBuiltIn():
+		hasNothingToDo = o.addProcedure(p)
+	default:
+		o.addOwnSteps(p)
 	}
+	for _, s := range p.unfinished() {
+		if s.kind == rebootStep {
+			o.addReboot(s.host, o.viewOf(p))
+		}
+		if !hasNothingToDo {
+			o.earlier = append(o.earlier, s)
+		}
+	}
+}
+
+func (o *outline) addReboot(name string, v view.View) {
+	if !slices.ContainsFunc(o.reboots, func(r plan.Reboot) bool { return r.Host == name }) {
+		o.reboots = append(o.reboots, plan.Reboot{Host: name, Services: v.ServicesOn(name)})
+	}
+}
+
+// viewOf returns an observation that has the hosts of a part.
+func (o *outline) viewOf(p *part) view.View {
+	if len(p.Subjects()) == 0 || o.e.isDecisive(p) || o.e.withOthers.Taken.IsZero() {
+		return o.view
+	}
+	return o.e.withOthers
+}
+
+// addProcedure adds a later built-in procedure by its forecast. It reports whether that is sure to do nothing.
+func (o *outline) addProcedure(p *part) (hasNothingToDo bool) {
+	s := p.steps[0]
+	f, isForecast := o.e.forecasts[s]
+	if !isForecast {
+		o.addUnplanned(p, "it is planned when the members run")
+		return false
+	}
+	refusals := f.refusals(s)
+	for _, refusal := range refusals {
+		if o.isCertain(s, refusal) {
+			o.Needs = append(slices.Clip(o.Needs), safeguardFrom(s, refusal))
+		}
+	}
+	changesSomething := func(earlier *Step) bool { return !earlier.isSnapshot() }
+	change := slices.IndexFunc(o.earlier, (*Step).changesMembers)
+	switch {
+	case change >= 0:
+		o.addUnplanned(p, "it depends on "+o.earlier[change].title)
+	case plan.IsHiddenError(f.err):
+		o.addUnplanned(p, "only root can read what it needs")
+		o.Stages[len(o.Stages)-1].Steps[0].IsPlaceholder = true
+	case f.err != nil && len(refusals) > 0:
+		why := "safeguard " + refusals[0].Safeguard + " refuses it now"
+		if !o.isCertain(s, refusals[0]) { // otherwise the result says why
+			why += ": " + plan.DescribeFound(refusals[0])
+		}
+		o.addUnplanned(p, why)
+	case f.err != nil:
+		o.addUnplanned(p, f.err.Error())
+	case f.plan.Empty() && slices.ContainsFunc(o.earlier, changesSomething):
+		o.addUnplanned(p, "it has nothing to do now, which the steps before it may change")
+	default:
+		o.addForecast(p, f)
+		return f.plan.Empty()
+	}
+	return false
+}
+
+// isCertain reports whether the refusal of a later step must keep the run from beginning. It never keeps a step
+// that is under way from being finished, or a run from being abandoned.
+func (o *outline) isCertain(s *Step, refusal *plan.Refusal) bool {
+	if slices.ContainsFunc(o.e.list.steps, (*Step).isBegun) || o.e.call.Resume == targetinfo.ResumeAbandon {
+		return false
+	}
+	return !slices.ContainsFunc(o.earlier, func(earlier *Step) bool { return mayLift(earlier, s, refusal) })
+}
+
+func (o *outline) addForecast(p *part, f forecast) {
+	s := p.steps[0]
+	o.Stages = append(o.Stages, stagesOf(p, plan.Plan{Stages: f.stages()})...)
+	o.later = append(o.later, laterPart{s, f})
+	plan.Warn(&o.Plan, o.view, f.plan.Notes()...)
+	if consent := f.plan.Consent; consent != nil {
+		plan.Warn(&o.Plan, o.view, advice.Notef("%s asks for consent when its turn comes; its code is now %s", s.title, consent.Code))
+	}
+}
+
+// addOwnSteps adds a later part that is no built-in procedure. Its safeguards are left out, because earlier steps
+// may satisfy them. The exception is shared-host: the members of other clusters will still be there.
+func (o *outline) addOwnSteps(p *part) {
+	v := o.viewOf(p)
+	change := slices.IndexFunc(o.earlier, func(s *Step) bool {
+		return s.changesMembers() && p.isBlock() && slices.Contains(s.namedHosts(), p.steps[0].host)
+	})
+	planned, isPlanned := planAhead(p, v)
+	for _, need := range planned.Needs {
+		if need.Name == safeguard.SharedHost {
+			holds := need.Holds
+			need.Holds = func(view.View) error { return holds(v) }
+			o.Needs = append(slices.Clip(o.Needs), need)
+		}
+	}
+	switch {
+	case change >= 0:
+		o.addUnplanned(p, "it depends on "+o.earlier[change].title)
+	case !isPlanned:
+		o.addUnplanned(p, "it depends on the steps before it")
+	default:
+		f := forecast{plan: planned, view: v}
+		o.Stages = append(o.Stages, f.stages()...)
+		plan.Warn(&o.Plan, o.view, planned.Notes()...)
+		if !slices.ContainsFunc(o.earlier, (*Step).changesMembers) {
+			o.later = append(o.later, laterPart{p.steps[0], f})
+		}
+	}
+}
+
+func (o *outline) addUnplanned(p *part, why string) {
+	var titles []string
+	for _, s := range p.unfinished() {
+		titles = append(titles, s.describe())
+	}
+	text := strings.Join(titles, ", ") + " (" + why + ")"
+	o.unplanned = append(o.unplanned, text)
+	o.Stages = append(o.Stages, laterStages(p)...)
+}
+
+// planAhead plans a part whose turn has not come, unless it is a built-in procedure.
+func planAhead(p *part, v view.View) (_ plan.Plan, isPlanned bool) {
+	if p.isBuiltIn() {
+		return plan.Plan{}, false
+	}
+	p.isAhead = true
+	planned, err := engine.InitialPlan(p, v)
+	if err != nil {
+		return plan.Plan{}, false
+	}
+	return planned, !planned.Empty()
 }
 
 // planSnapshot needs no observation of its own. A failure becomes a safeguard of the outline.
@@ -122,24 +286,14 @@ func stagesOf(p *part, pl plan.Plan) []plan.Stage {
 	return stages
 }
 
-// addPart adds a part whose turn has not come. Its safeguards are left out, because earlier steps may satisfy them.
-// The exception is shared-host: the members of other clusters will still be there.
-func (e *execution) addPart(pl *plan.Plan, p *part, v view.View) {
-	p.isAhead = true
-	if !p.isBuiltIn() {
-		if planned, err := engine.InitialPlan(p, v); err == nil && !planned.Empty() {
-			pl.Stages = append(pl.Stages, planned.Stages...)
-			isLeftOut := func(need plan.Safeguard) bool { return need.Name != safeguard.SharedHost }
-			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(planned.Needs, isLeftOut))
-			plan.Warn(pl, v, planned.Notes()...)
-			return
-		}
-	}
+// laterStages stand for a part that has no plan yet.
+func laterStages(p *part) (stages []plan.Stage) {
 	for _, s := range p.steps {
 		if !s.isFinished() {
-			pl.Stages = append(pl.Stages, laterStage(unplannedID, s.describe()+" (not planned until its turn comes)"))
+			stages = append(stages, laterStage(unplannedID, s.describe()+" (not planned until its turn comes)"))
 		}
 	}
+	return stages
 }
 
 // laterStage stands for steps that the outline does not have.

@@ -39,6 +39,24 @@ func (e *execution) remainingParts() (parts []*part) {
 	return slices.DeleteFunc(parts, func(p *part) bool { return !slices.ContainsFunc(p.steps, isUnfinished) })
 }
 
+// finalParts has a part for each step of Finally.
+func (e *execution) finalParts() (parts []*part) {
+	for _, s := range e.list.finalSteps {
+		parts = append(parts, &part{e: e, steps: []*Step{s}, isFinal: true})
+	}
+	return parts
+}
+
+func (e *execution) isDecisive(p *part) bool { return slices.Contains(e.decisive.steps, p.steps[0]) }
+
+// isLeadingSnapshot reports whether a part is a snapshot that comes before the decisive one.
+func (e *execution) isLeadingSnapshot(p *part) bool {
+	if p.isFinal || !p.steps[0].isSnapshot() {
+		return false
+	}
+	return slices.Index(e.list.steps, p.steps[0]) < slices.Index(e.list.steps, e.decisive.steps[0])
+}
+
 func isUnfinished(s *Step) bool { return !s.isFinished() }
 
 // decisivePart returns the first part whose safeguards can be checked now, and are worth it. A snapshot changes
@@ -178,9 +196,6 @@ func (p *part) planStep(s *Step) plan.Step {
 	planned := plan.Step{ID: s.id, Title: s.title, Host: s.host, Until: p.until(s), Needs: e.requiredBefore(s)}
 	if p.isRunning {
 		planned.Needs = append(planned.Needs, e.passedOnTo(s)...)
-	}
-	if s.kind == fileStep { // so that -expect notices another content
-		planned.Title += " (version " + plan.Digest(s.details)[:6] + ")"
 	}
 	if s.safeguard != nil {
 		planned.Needs = append(planned.Needs, s.safeguard(e))

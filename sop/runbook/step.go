@@ -106,7 +106,9 @@ func (s *Step) isUsersCode() bool {
 	return s.kind == commandStep || s.kind == etcdFunctionStep || s.kind == localFunctionStep
 }
 
-func (s *Step) isSnapshot() bool { return s.call.Target == string(advice.TargetSnapshot) }
+func (s *Step) is(procedure advice.TargetName) bool { return s.call.Target == string(procedure) }
+
+func (s *Step) isSnapshot() bool { return s.is(advice.TargetSnapshot) }
 
 // changesNothing reports whether whatever was true of the cluster before the step is still true after it.
 func (s *Step) changesNothing() bool { return s.kind == waitStep || s.isSnapshot() }

@@ -158,8 +158,8 @@ func TestBuiltInProceduresRunInTurnUnderOneLock(t *testing.T) {
 			r.Local("report", s.function("report"))
 		}
 		pl, v := s.dryRun(call{list: list})
-		require.Contains(t, pl.Summary(v), "restart (not planned until its turn comes)")
-		require.NotContains(t, pl.Summary(v), "-to="+a+" (not planned")
+		require.Contains(t, pl.Summary(v), "restarts: etcd on ")
+		require.NotContains(t, pl.Summary(v), "not planned")
 
 		s.killAt(call{list: list}, plan.StepRestart, "answered")
 		s.Settle()

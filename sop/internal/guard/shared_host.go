@@ -70,7 +70,7 @@ func otherMemberUnits(v view.View, name string) (units []string) {
 		units = textfmt.AppendNew(units, other.Unit)
 	}
 	if v.IsMemberHost(name) {
-		return units
+		return textfmt.AppendNew(units, v.OtherEtcdsOn(name)...)
 	}
 	for _, process := range v.HostOrZero(name).Facts.Processes[member.Program] {
 		units = textfmt.AppendNew(units, cmp.Or(process.Unit, fmt.Sprintf("process %d", process.PID)))

@@ -31,7 +31,14 @@ type Runbook struct {
 	// Stopped is the host whose member the runbook has begun to stop, and has not seen serve since.
 	Stopped string              `json:"stopped,omitempty"`
 	Answers map[string][]string `json:"answers,omitempty"` // by question
+	Review  Review              `json:"review,omitzero"`
 	Steps   []RunbookStep       `json:"steps"`
+}
+
+// A Review has the digests with which a runbook began.
+type Review struct {
+	Plan     string `json:"plan"`     // the value for -expect
+	Settings string `json:"settings"` // of what the inventory asks of the members
 }
 
 // A RunbookStep is a step in a Runbook. ID, Host and Digest identify it, and Title is for people.
