@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
@@ -39,7 +40,6 @@ func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
 		Safeguard: "consent",
 		Found:     "you did not agree to the change",
 		Needed:    "the answer yes",
-		Show:      "the same command with -plan -sudo",
-		Hint:      hint,
+		Hint:      advice.Say(hint),
 	}
 }

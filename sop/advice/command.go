@@ -84,6 +84,9 @@ func EtcdctlAsRoot(args ...string) Command {
 // DisableAuth advises to roll back enableAuth.
 func DisableAuth() Command { return EtcdctlAsRoot("auth", "disable") }
 
+// IsEmpty reports whether a is the zero Command.
+func (a Command) IsEmpty() bool { return !a.IsCall() && a.Shell == "" && a.Copy == nil }
+
 // Calls reports whether the advice is a call of one of these targets.
 func (a Command) Calls(targets ...TargetName) bool { return slices.Contains(targets, a.Target) }
 

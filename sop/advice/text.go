@@ -99,6 +99,12 @@ func (t Text) Commands() (all []Command) {
 	return all
 }
 
+// Mentions reports whether the prose of t has a word, such as an option.
+func (t Text) Mentions(word string) bool {
+	prose := t.Inline(func(Command) string { return " " })
+	return slices.ContainsFunc(strings.Fields(prose), func(w string) bool { return strings.TrimRight(w, ".,;)") == word })
+}
+
 // Inline returns t on one line, with each command as format writes it.
 func (t Text) Inline(format func(Command) string) string {
 	var b strings.Builder

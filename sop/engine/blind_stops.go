@@ -26,11 +26,11 @@ func withoutBlindStops(pl plan.Plan, v view.View) plan.Plan {
 	if !slices.ContainsFunc(pl.PendingSteps(v), endsRunningMember) {
 		return pl
 	}
-	refusal := plan.RefusalSpec{
+	refusal := &plan.Refusal{
 		Found:  "the members may be serving, but the admin host's CA or certificate does not fit them: " + problem,
 		Needed: "answers from the members, before one of them is stopped",
 		Hint:   advice.Say("correct the TLS files of the admin host; to see how: %s", advice.StatusAsRoot()),
-	}.Build()
+	}
 	pl.Needs = append(slices.Clip(pl.Needs), plan.Waivable(plan.Check(safeguard.VotersAnswer, func(view.View) error { return refusal })))
 	return pl
 }

@@ -54,12 +54,12 @@ func stopDestroysNothing(a plan.Act) plan.Safeguard {
 		var refusals plan.RefusalList
 		for _, i := range interruptedBy(v, a) {
 			if lost := i.State().LostByStop(); lost != "" {
-				refusals = append(refusals, plan.RefusalSpec{
+				refusals = append(refusals, &plan.Refusal{
 					Host:   i.Host,
 					Found:  fmt.Sprintf("%s is %s, and this run would stop its Patroni. That destroys %s", i, i.State(), lost),
 					Needed: "a Patroni that can be stopped without harm",
 					Hint:   advice.Say("wait until that has ended, and run the same command again"),
-				}.Build())
+				})
 			}
 		}
 		return refusals.OrElse(nil)

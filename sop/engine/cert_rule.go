@@ -150,13 +150,13 @@ func publicKeyIn(file []byte) crypto.PublicKey {
 }
 
 func refuseMismatch(v view.View, p view.KeyPair) error {
-	return plan.AsRefusal(v, plan.SafeguardSpec{Name: safeguard.OwnKey}.Build(), plan.RefusalSpec{
+	return plan.AsRefusal(v, plan.Safeguard{Name: safeguard.OwnKey}, &plan.Refusal{
 		Host:   p.Host,
 		Found:  fmt.Sprintf("%s on %s would not match the key in %s", p.Cert, p.Host, p.Key),
 		Needed: "a certificate for the key that is on the host",
 		Hint:   advice.Say("find out whether something else has replaced these files, then run the same command again"),
 		Show:   advice.StatusAsRoot(),
-	}.Build())
+	})
 }
 
 // pairsWithFile returns the pairs of the member and of the known clients on a host that a file is part of.

@@ -234,7 +234,7 @@ func TestAdviceAfterALockoutFollowsItsCause(t *testing.T) {
 			require.True(t, now.rejected)
 			r.recorded(C, statedir.Change{Failure: now.failure()}) // an interrupted rollback gives the same advice
 			err := refusalAfterRollback(r.view, C, *r.recordOf(C).Failure, "")
-			require.Contains(t, plan.RefusalsIn(err)[0].Hint, c.hint)
+			require.Contains(t, plan.RefusalsIn(err)[0].Hint.String(), c.hint)
 		})
 	}
 }

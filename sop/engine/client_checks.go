@@ -21,7 +21,7 @@ import (
 
 // clientsAccepted is the safeguard in whose name a run stops when a change locks a client out.
 func clientsAccepted() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.ClientsAccepted}.Build())
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientsAccepted})
 }
 
 // lockoutWaivers are the safeguards by whose waiver the user accepts that a client is locked out.
@@ -124,11 +124,11 @@ func hostsWithLockouts(recorded map[string]statedir.Change) []string {
 // locked out. Otherwise each rerun would lock them out of one more member.
 func (r *run) checkEarlierLockout(v view.View, name string, c statedir.Change, probes []view.ClientProbe) error {
 	if now := r.compareClients(name, c.LockedOut, probes); now.rejected {
-		return plan.AsRefusal(v, clientsAccepted(), plan.RefusalSpec{Host: name,
+		return plan.AsRefusal(v, clientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
 			Needed: "clients that work again before another member is changed",
 			Hint: advice.Say("undo that change on every member that has it, then: %s; %s",
-				advice.StopMember(name), advice.Run(advice.TargetStartMember, name))}.Build())
+				advice.StopMember(name), advice.Run(advice.TargetStartMember, name))})
 	}
 	c.LockedOut = nil
 	return r.observer.StateDir().RecordChange(name, pendingPart(c, v, name))

@@ -27,12 +27,12 @@ func dataInUse(v view.View, steps []plan.Step) (failing []plan.Safeguard) {
 			continue
 		}
 		failing = append(failing, plan.Check(safeguard.MemberData, func(view.View) error {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   t.Host,
 				Found:  "the plan takes " + t.DiscardedPath + " away while the member is running",
 				Needed: "a member that is stopped before its data is moved or deleted",
 				Hint:   advice.Say("add a step to the procedure that stops the member first"),
-			}.Build()
+			}
 		}))
 	}
 	return failing
@@ -59,12 +59,12 @@ func startsWithItsData(name string) plan.Safeguard {
 					advice.Snapshot(), advice.StopMember(name),
 					advice.RemoveMember(name).WithValue(advice.FlagInventory, "none"), advice.AddMember(name))
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "the member is running, but would start again without its data: " + why,
 				Needed: "the member's own data where its next start reads it",
 				Hint:   hint,
-			}.Build()
+			}
 		}
 		if isYetToJoin(v, name) {
 			return nil
@@ -94,13 +94,13 @@ func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 		if why == "" {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  why + "; the leader would overwrite one of the copies",
 			Needed: "members with one history",
 			Hint: advice.Say("to save this copy: %s; to choose between the copies: %s",
 				advice.Snapshot().WithValue(advice.FlagFrom, name), advice.StatusAsRoot()),
-		}.Build()
+		}
 	})
 }
 
@@ -126,13 +126,13 @@ func checkNewestDirectory(v view.View, name string) error {
 	if why == "" {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  why + ", from which etcd would start",
 		Needed: "a member that starts with its latest data",
 		Hint: advice.Say("set data-dir and wal-dir in " + v.LayoutOn(name).Conf +
 			" to the directories that it has used last"),
-	}.Build()
+	}
 }
 
 // survivesStop requires that data that exists only in a process is also somewhere else.
@@ -146,12 +146,12 @@ func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 		if isInCluster || isInSnapshot(v, name) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  "the member's data exists only as long as its process runs: " + why,
 			Needed: "a quorum of other voters with the data, or a snapshot of its last revision",
 			Hint:   advice.Say("save its data first: %s", advice.Snapshot().WithValue(advice.FlagFrom, name)),
-		}.Build()
+		}
 	})
 }
 
@@ -173,21 +173,21 @@ func NoSecondCluster() plan.Safeguard {
 func checkNoSecondCluster(v view.View) error {
 	const needed = "an old cluster that cannot serve"
 	if names := unreachableQuorum(v); names != nil {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "the members on " + strings.Join(names, ", ") + " are a quorum, and cannot be stopped from here",
 			Needed: needed,
 			Hint:   advice.Say("add those hosts to the inventory and make them reachable over SSH, or stop etcd there"),
-		}.Build()
+		}
 	}
 	evidence, mayRun := health.RunningHiddenPeers(v)
 	if mayRun == 0 || mayRun < view.Quorum(oldClusterSize(v)) {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Found:  evidence + "; they may have a quorum",
 		Needed: needed,
 		Hint:   advice.Say(health.HiddenPeersHint(v)).Add(", or stop etcd there, then run %s", advice.StatusAsRoot()),
-	}.Build()
+	}
 }
 
 // oldClusterSize counts the voters of a cluster that has hidden peers. Counting too many would hide a quorum.
@@ -258,12 +258,12 @@ func (e PlanEffects) sourceAgrees(a plan.Act) plan.Safeguard {
 		sources := e.possibleSources(v, a)
 		isTrusted := func(h string) bool { return !plan.IsDistrusted(v, h) }
 		if len(sources) > 0 && !slices.ContainsFunc(sources, isTrusted) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   sources[0],
 				Found:  view.DivergenceEvidence(v, sources[0]).Error(),
 				Needed: "a member that has the majority's data",
 				Hint:   advice.Say("to rebuild that member: %s", advice.StatusAsRoot()),
-			}.Build()
+			}
 		}
 		return guard.IgnoringReports(guard.SameHash(), func(v view.View, l view.Look) bool {
 			_, listed := v.ByID(l.MemberID)

@@ -54,21 +54,21 @@ func lacksWaiver(v view.View, s plan.Safeguard) bool {
 
 // noUnknownEtcd requires that a host without a member runs no etcd that may be in use.
 func noUnknownEtcd(name string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.OwnData,
 		Show: show.OnHost("systemctl status %s; ss -tnap", show.Unit()),
 		Holds: func(v view.View) error {
 			if !view.RunsUnknownEtcd(v, name) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  describeUnknownEtcd(v, name),
 				Needed: "a member of this cluster, or an etcd that is proven to be unused",
 				Hint:   advice.Say("check who uses that etcd; if nobody needs it, add -waive=own-data"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 func describeUnknownEtcd(v view.View, name string) string {

@@ -140,12 +140,12 @@ func dependentsSurvive(pl plan.Plan, acts ...plan.Act) plan.Safeguard {
 		}
 		var refusals plan.RefusalList
 		for i, d := range harmful {
-			refusals = append(refusals, plan.RefusalSpec{
+			refusals = append(refusals, &plan.Refusal{
 				Host:   d.Host,
 				Found:  found[i],
 				Needed: "services that run without the etcd on their own host",
 				Hint:   guard.FixDependencies(harmful),
-			}.Build())
+			})
 		}
 		return refusals.OrElse(nil)
 	}))

@@ -109,7 +109,7 @@ func TestOneRefusalHasTheEditsForAllHosts(t *testing.T) {
 		g.World.Machines[fake.Hosts[1]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd+" data.mount"))
 		g.World.Machines[fake.Hosts[2]].DependOnEtcd(packaged)
 		restart := procedure.Restart{Since: time.Now()}
-		hint := g.Refusal(g.Operator(), restart, safeguard.DependentUnits).Hint
+		hint := g.Refusal(g.Operator(), restart, safeguard.DependentUnits).Hint.String()
 		require.Equal(g.T, 1, strings.Count(hint, "sed -i"), hint)
 		require.Contains(g.T, hint, "on "+fake.Hosts[1]+", remove etcd.service from Requires=")
 		require.Contains(g.T, hint, "copy "+packaged.File+" to /etc/systemd/system/patroni.service")

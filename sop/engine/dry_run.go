@@ -90,7 +90,7 @@ func (r *run) addFindingsToPlan(ctx context.Context) error {
 	r.plan.Needs = slices.Concat(r.plan.Needs, r.clientSafeguards(ctx))
 	err := r.waitForFreeLock(ctx)
 	if held, ok := errors.AsType[*plan.Refusal](err); ok {
-		refuses := plan.SafeguardSpec{Name: held.Safeguard, Holds: func(view.View) error { return held }}.Build()
+		refuses := plan.Safeguard{Name: held.Safeguard, Holds: func(view.View) error { return held }}
 		r.plan.Needs = append(r.plan.Needs, refuses)
 		return nil
 	}

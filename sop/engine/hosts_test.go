@@ -41,11 +41,11 @@ func TestHostThatIsOffIsNotToldToInstallEtcd(t *testing.T) {
 			}
 			for _, s := range needs {
 				for _, r := range plan.RefusalsIn(s.Holds(v)) {
-					require.NotContains(t, r.Hint, "install", "%s: %s", p, s.Name)
+					require.NotContains(t, r.Hint.String(), "install", "%s: %s", p, s.Name)
 				}
 			}
 			r := g.Refusal(g.Operator(), p, safeguard.Reachable)
-			require.Contains(t, r.Hint, "check that the host is up")
+			require.Contains(t, r.Hint.String(), "check that the host is up")
 		}
 		g.UpWith()
 		g.World.Machines[fake.Hosts[3]].PowerOff()

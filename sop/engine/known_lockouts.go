@@ -43,25 +43,25 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 				if c.Kind == clients.Patroni {
 					patroni = show.PatroniWithFile(v, h.Name, c.Path)
 				}
-				refusals = append(refusals, plan.RefusalSpec{
+				refusals = append(refusals, &plan.Refusal{
 					Host: h.Name,
 					Found: fmt.Sprintf("the client with %s uses the v2 API, which etcd %s does not have",
 						c.Path, target.Target()),
 					Needed: "clients that use the v3 API",
 					Hint:   advice.Say("keep enable-v2 until every client uses v3: ").Join(patroni.MoveToV3()),
-				}.Build())
+				})
 			}
 			name := commonName(h, a.Request.Cert)
 			sendsNameToGateway := a.Request.API == probe.Gateway && name != ""
 			if enablesAuth && sendsNameToGateway && checksClientCerts(v) {
-				refusals = append(refusals, plan.RefusalSpec{
+				refusals = append(refusals, &plan.Refusal{
 					Host: h.Name,
 					Found: fmt.Sprintf("Patroni's certificate %s has the common name %s, "+
 						"and the members have client-cert-auth; "+
 						"with authentication, etcd's HTTP gateway rejects such a certificate", a.Request.Cert, name),
 					Needed: "a certificate without a common name",
 					Hint:   advice.Say("give Patroni such a certificate, then run the same command again"),
-				}.Build())
+				})
 			}
 		}
 	}

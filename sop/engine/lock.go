@@ -225,39 +225,39 @@ func lockRefusal(err error) error {
 	var held *Locked
 	switch {
 	case errors.As(err, &held):
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Lock,
 			Found:     err.Error(),
 			Needed:    "one etcdrill run at a time",
 			Show:      advice.Shell("etcdctl get " + view.LockKey),
 			Hint:      advice.Say("wait until the other run has finished, then run the same command again"),
-		}.Build()
+		}
 	case errors.Is(err, errLockWithoutLease):
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Lock,
 			Found:     errLockWithoutLease.Error(),
 			Needed:    "no other key with the lock's name",
 			Show:      advice.Shell("etcdctl get " + view.LockKey),
 			Hint: advice.Say("a copy of another cluster's keys can contain it; delete it with %s, "+
 				"then run the same command again", advice.Etcdctl("del", view.LockKey)),
-		}.Build()
+		}
 	case errors.Is(err, host.ErrClaimed):
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Lock,
 			Found:     err.Error(),
 			Needed:    "one etcdrill run at a time",
 			Show:      advice.RunOnHost(view.AnyHost, "cat "+host.LockPath),
 			Hint: advice.Say("wait until the other run has finished; if you are sure that it has ended, run %s",
 				advice.RunOnHost(view.AnyHost, "rm "+host.LockPath)),
-		}.Build()
+		}
 	case plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Auth,
 			Found:     observe.Explain(err),
 			Needed:    "the credentials of etcd's root user, because authentication is enabled",
 			Show:      advice.Shell("etcdctl user list"),
 			Hint:      advice.Say("set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"),
-		}.Build()
+		}
 	}
 	return err
 }

@@ -153,7 +153,7 @@ func TestLockWithoutALease(t *testing.T) {
 		require.NoError(g.T, err)
 		r := g.Refused(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "lock")
 		require.False(g.T, r.Changed)
-		require.Contains(g.T, r.Hint, "etcdctl del "+view.LockKey)
+		require.Contains(g.T, r.Hint.String(), "etcdctl del "+view.LockKey)
 	})
 }
 

@@ -84,7 +84,7 @@ func (r *run) withFirewallAdvice(ctx context.Context, v view.View, name string, 
 		return failed
 	}
 	if refusal := r.refuseFirewalls(ctx, v, []string{name}); refusal != nil {
-		return fmt.Errorf("%w; %s; %s", failed, refusal.Found, plan.FormatText(v, plan.HintOf(refusal)))
+		return fmt.Errorf("%w; %s; %s", failed, refusal.Found, plan.FormatText(v, refusal.Hint))
 	}
 	if v.Caller().Tunnel && !v.LookAt(name).Answers() { // SSH does not say why a connection fails
 		return fmt.Errorf("%w; a firewall may block %s", failed, v.ClientURL(name))

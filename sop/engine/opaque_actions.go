@@ -69,10 +69,10 @@ func hostIsKnown(name string) plan.Safeguard {
 		if _, isObserved := v.Host(name); isObserved {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found: fmt.Sprintf("%q is not among the inventory's hosts of members and of their clients", name),
 			Hint:  advice.Say("check the name; for another host, give the procedure the method Subject"),
-		}.Build()
+		}
 	})
 }
 

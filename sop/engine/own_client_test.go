@@ -21,7 +21,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -77,7 +76,7 @@ func TestRotationReturnsFromACAThatPatroniRejects(t *testing.T) {
 
 		abandon := procedure.RotateAuthority{Stride: view.Abandon}
 		old, next := string(g.PKI())+"/ca/old", string(g.PKI())+"/ca/next"
-		require.Contains(t, plan.HintOf(g.Refusal(g.Operator(), abandon, "ca-rotation")).String(), "mv "+old+" "+next)
+		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Hint.String(), "mv "+old+" "+next)
 		require.NoError(t, os.Rename(old, next))
 		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Found, "must stay trusted")
 		g.RotationPhase(view.Sign)
@@ -184,7 +183,7 @@ func TestFlawedCAIsNamedBeforeTheFirstChange(t *testing.T) {
 		}
 		r := g.Refusal(g.Operator(), trust, "certificate-strict")
 		require.Equal(t, flaw+", and Patroni on "+strictOn+" would reject it", r.Found)
-		require.Contains(t, plan.HintOf(r).String(), "keyUsage=critical,keyCertSign")
+		require.Contains(t, r.Hint.String(), "keyUsage=critical,keyCertSign")
 
 		strictOn = ""
 		op := g.Operator()
@@ -194,7 +193,7 @@ func TestFlawedCAIsNamedBeforeTheFirstChange(t *testing.T) {
 
 		strictOn = fake.PgHosts[0] // an upgrade between the phases
 		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Sign}, "certificate-strict")
-		require.Contains(t, plan.HintOf(r).String(), "-ca=abandon")
+		require.Contains(t, r.Hint.String(), "-ca=abandon")
 		g.RotationPhase(view.Abandon)
 	})
 }

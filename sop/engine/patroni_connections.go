@@ -32,12 +32,12 @@ func (r *run) patronisCanReconnect(ctx context.Context, v view.View) []plan.Safe
 	var refusals plan.RefusalList
 	for _, p := range r.probeClients(ctx, v, v.HostOf(leader)) {
 		if p.KeyDenied && atRisk[[2]string{p.Host, p.File}] {
-			refusals = append(refusals, plan.RefusalSpec{
+			refusals = append(refusals, &plan.Refusal{
 				Host:   p.Host,
 				Found:  p.Client() + " could not connect again after this change: " + p.Reason,
 				Needed: "a Patroni that can open a new connection to etcd",
 				Hint:   advice.Say("let Patroni's user read that file, then run the same command again"),
-			}.Build())
+			})
 		}
 	}
 	if len(refusals) == 0 {

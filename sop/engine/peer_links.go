@@ -101,7 +101,7 @@ func probeLinksOnce(ctx context.Context, s *observe.Observer, v view.View, diale
 // quorumStaysConnected requires that some voter reaches a quorum without the one that an action takes, and
 // without those that the plan stops for good. Whether enough voters run is checked elsewhere.
 func (e PlanEffects) quorumStaysConnected(a plan.Act) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.Votes, Show: show.Shell("nc -z %s %s", show.Host(), show.PeerPort()), Holds: func(v view.View) error {
+	return plan.Safeguard{Name: safeguard.Votes, Show: show.Shell("nc -z %s %s", show.Host(), show.PeerPort()), Holds: func(v view.View) error {
 		name, voters := affectedVoter(v, a), len(v.Voters())
 		away := []string{name}
 		switch plan.TraitsOfAction(a).Kind {
@@ -120,13 +120,13 @@ func (e PlanEffects) quorumStaysConnected(a plan.Act) plan.Safeguard {
 				down = append(down, l[0]+" and "+l[1])
 			}
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: name,
 			Found: fmt.Sprintf("without this member no voter would reach a quorum: there is no connection between %s",
 				strings.Join(down, ", nor between ")),
 			Needed: "a quorum of voters that are connected to each other",
 			Hint: advice.Say("open the peer ports between those hosts, in both directions; to check the links: %s",
 				advice.Status()),
-		}.Build()
-	}}.Build()
+		}
+	}}
 }

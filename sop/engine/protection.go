@@ -42,11 +42,11 @@ func withProtectionsKept(pl plan.Plan, v view.View) plan.Plan {
 func (p protection) isLost() plan.Safeguard {
 	setting := fmt.Sprintf("%s: %t", p.variable, p.value)
 	return plan.Waivable(plan.Check(safeguard.ProtectionKept, func(v view.View) error {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "only hosts that leave have " + setting + ", so it would no longer protect the cluster",
 			Needed: "a protection that stays in the inventory",
 			Hint:   advice.Say("set " + setting + " in the vars of group " + v.Wanted.Name + ", then run the same command again"),
-		}.Build()
+		}
 	}))
 }
 

@@ -68,8 +68,8 @@ func (r *run) pendingElsewhere(v view.View, name string) string {
 
 // refusalAfterRollback returns the refusal for a change that has failed. outcome describes its rollback.
 func refusalAfterRollback(v view.View, name string, failure statedir.ChangeFailure, outcome string) error {
-	failed := plan.SafeguardSpec{Name: safeguard.MemberReturns}.Build()
-	refusal := plan.RefusalSpec{
+	failed := plan.Safeguard{Name: safeguard.MemberReturns}
+	refusal := plan.Refusal{
 		Host:   name,
 		Found:  failure.Found + ". " + outcome,
 		Needed: "a member that serves after the change",
@@ -91,7 +91,6 @@ func refusalAfterRollback(v view.View, name string, failure statedir.ChangeFailu
 				"give Patroni one without a common name, or leave out the change")
 		}
 	}
-	built := refusal.Build()
-	built.IsFailedStep = failure.Cause == statedir.StepFailed
-	return plan.AsRefusal(v, failed, built)
+	refusal.IsFailedStep = failure.Cause == statedir.StepFailed
+	return plan.AsRefusal(v, failed, &refusal)
 }

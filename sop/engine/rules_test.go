@@ -219,7 +219,7 @@ func TestWhichRefusedRerunsUndoAStop(t *testing.T) {
 		r.changes.setState(C, changeRecorded)
 		return strings.Contains(r.failBeforeSteps(t.Context(), failed).Error(), "rollback")
 	}
-	refusal := plan.RefusalSpec{Found: "no quorum"}.Build()
+	refusal := &plan.Refusal{Found: "no quorum"}
 	require.True(t, undoes(Voters(3).Stop(B, C).Leaderless(), refusal))
 	require.False(t, undoes(Voters(3).Stop(C), refusal), "the cluster serves, so the refusal changes nothing")
 	require.False(t, undoes(Voters(3).Stop(B, C).Leaderless(), ErrPlanChanged))

@@ -251,11 +251,11 @@ func (r *run) confirm() (err error) {
 	case r.plan.Consent == nil:
 		return nil
 	case r.Agree == nil:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Consent,
 			Found:     "there is no terminal to ask for confirmation",
 			Hint:      advice.Say("give the code that -plan -sudo shows: -confirm=CODE"),
-		}.Build()
+		}
 	}
 	return r.Agree(*r.plan.Consent)
 }

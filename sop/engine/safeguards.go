@@ -110,12 +110,12 @@ func (r *run) checkNotAfter() error {
 		return nil
 	}
 	const format = "15:04:05 MST"
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.NotAfter,
 		Found: fmt.Sprintf("it is %s, and -notAfter allows no change to start after %s",
 			now.Format(format), r.NotAfter.In(now.Location()).Format(format)),
 		Hint: advice.Say("run the same command again with a later -notAfter, or without it"),
-	}.Build()
+	}
 }
 
 // require checks safeguards in the run's view, and keeps what it observes while it waits for them.

@@ -47,7 +47,7 @@ func TestRefusalNamesEveryMissingWaiver(t *testing.T) {
 	testenv.Slow(t)
 	onHosts := func(name string, hosts ...string) plan.Safeguard {
 		return plan.Safeguard{Name: name, Risk: "harm by " + name, Holds: func(view.View) error {
-			return plan.RefusalSpec{Found: name + " fails"}.BuildForHosts(hosts)
+			return plan.Refusal{Found: name + " fails"}.OnEach(hosts)
 		}}
 	}
 	onOneHost := func(name, host string) plan.Safeguard {

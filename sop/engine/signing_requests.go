@@ -29,17 +29,17 @@ func (r *run) withSigningRequests(ctx context.Context, err error) error {
 			continue
 		}
 		if failed := r.writeSigningRequest(ctx, request); failed != nil {
-			plan.SetHint(refusal, advice.Say(fmt.Sprintf("%s could not be written: %v; correct that, and run the same command again",
-				path, failed)))
+			refusal.Hint = advice.Say(fmt.Sprintf("%s could not be written: %v; correct that, and run the same command again",
+				path, failed))
 			return err
 		}
 		paths = append(paths, path)
 	}
-	plan.SetHint(refusal, advice.Say(fmt.Sprintf("have the CA sign these requests for server and client authentication, "+
+	refusal.Hint = advice.Say(fmt.Sprintf("have the CA sign these requests for server and client authentication, "+
 		"with the requested names: %s. "+
 		"Save each certificate, with that of the issuing CA if there is one, as %s, and run the same command again. "+
 		"If the CA's key was in files/pki, restore files/pki/ca/ca.key instead",
-		strings.Join(paths, ", "), r.observer.PKI.CertPath("NAME"))))
+		strings.Join(paths, ", "), r.observer.PKI.CertPath("NAME")))
 	return err
 }
 

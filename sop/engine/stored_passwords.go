@@ -52,11 +52,11 @@ func (r *run) passwordsMatch(ctx context.Context, v view.View) []plan.Safeguard 
 	if len(refusals) == 0 {
 		return nil
 	}
-	return []plan.Safeguard{plan.SafeguardSpec{
+	return []plan.Safeguard{plan.Safeguard{
 		Name:  safeguard.ClientCredentials,
 		Show:  show.Shell("etcdctl user list"),
 		Holds: func(view.View) error { return refusals },
-	}.Build()}
+	}}
 }
 
 // untestedLogins returns one client for each existing user whose password etcd has not tested yet.
@@ -85,13 +85,13 @@ func refuseOtherPassword(v view.View, c plan.ClientCredentials, user string) *pl
 	if plan.LacksLogin(v, c) {
 		source = varname.ClientPassword
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   c.Host,
 		Found:  fmt.Sprintf("etcd already has the user %s, with a different password than the one in %s", user, source),
 		Needed: "a password that etcd accepts",
 		Hint: advice.Say("put that user's password in "+source+"; or, if no other client logs in as that user, "+
 			"delete it, so that the run creates it again: %s", advice.Etcdctl("user", "delete", user)),
-	}.Build()
+	}
 }
 
 // readStoredUsers reads the users from a snapshot. Its file has no name, so a killed run leaves nothing behind.

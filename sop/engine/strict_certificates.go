@@ -149,21 +149,21 @@ func (r *run) patronisAcceptCerts(ctx context.Context, v view.View) []plan.Safeg
 		default:
 			continue
 		}
-		refusals = append(refusals, plan.RefusalSpec{
+		refusals = append(refusals, &plan.Refusal{
 			Host:   hosts[i],
 			Found:  describeFlawed(flawed) + ", and " + verdict,
 			Needed: "certificates that pass OpenSSL's strict checks",
 			Hint:   flawed[0].howToReplace(v),
-		}.Build())
+		})
 	}
 	if len(refusals) == 0 {
 		return nil
 	}
-	return []plan.Safeguard{plan.Waivable(plan.SafeguardSpec{
+	return []plan.Safeguard{plan.Waivable(plan.Safeguard{
 		Name:  safeguard.CertificateStrict,
 		Show:  show.Shell("openssl x509 -noout -text -in " + advice.QuoteArgument(flawed[0].file)),
 		Holds: func(view.View) error { return refusals },
-	}.Build())}
+	})}
 }
 
 // patronisWithTLS returns the instances that may verify this cluster's certificates, and their hosts.

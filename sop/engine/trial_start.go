@@ -157,11 +157,11 @@ func hasNewerFiles(v view.View, name string) bool {
 func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
 	switch {
 	case fault == view.FaultData:
-		return plan.Waivable(plan.SafeguardSpec{Name: safeguard.TakesData}.Build())
+		return plan.Waivable(plan.Safeguard{Name: safeguard.TakesData})
 	case fault == view.FaultSettings && newBinary:
-		return plan.SafeguardSpec{Name: safeguard.TakesConfiguration, Show: show.OnHost("systemctl cat %s", show.Unit())}.Build()
+		return plan.Safeguard{Name: safeguard.TakesConfiguration, Show: show.OnHost("systemctl cat %s", show.Unit())}
 	}
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SettingsReadable}.Build())
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable})
 }
 
 // refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.

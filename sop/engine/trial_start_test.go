@@ -81,7 +81,7 @@ func TestAnotherMinorVersionIsTriedOnTheData(t *testing.T) {
 			sent := len(g.World.Sent)
 			r := g.Refused(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "takes-data")
 			require.Contains(t, r.Found, said)
-			require.Contains(t, r.Hint, "delete the v2 keys")
+			require.Contains(t, r.Hint.String(), "delete the v2 keys")
 			require.Empty(t, restartsSince(g, sent))
 			for _, h := range fake.Hosts[:3] {
 				require.Equal(t, "3.5.35", g.World.Machines[h].Version, "the binary of the next start")

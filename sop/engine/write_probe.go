@@ -83,13 +83,13 @@ func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, wa
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.ProbeWrite,
 		Found:     err.Error(),
 		Needed:    "a successful write through every remaining voter",
 		Show:      advice.Shell("etcdctl put " + view.LockKey + ".probe x"),
 		Hint:      advice.Say("find out why this voter cannot write: %s", advice.Status()),
-	}.Build()
+	}
 }
 
 // removesVoter reports whether an action removes a voter that counts toward the quorum, and

@@ -115,8 +115,8 @@ func TestCertificatesFromElsewhere(t *testing.T) {
 			return r
 		}
 		r := refused("no certificate was issued for etcd-4")
-		require.Contains(g.T, r.Hint, dir.CSRPath("etcd-4"))
-		require.Contains(g.T, r.Hint, dir.CertPath("NAME"))
+		require.Contains(g.T, r.Hint.String(), dir.CSRPath("etcd-4"))
+		require.Contains(g.T, r.Hint.String(), dir.CertPath("NAME"))
 		info, err := os.Stat(dir.KeyPath("etcd-4"))
 		require.NoError(g.T, err)
 		require.Equal(g.T, "-rw-------", info.Mode().String())
@@ -161,7 +161,7 @@ func TestCreateWithCertificatesFromElsewhere(t *testing.T) {
 		require.Empty(g.T, g.World.Sent)
 		for _, name := range []string{"etcd-1", "etcd-2", "etcd-3"} {
 			require.Contains(g.T, r.Found, name)
-			require.Contains(g.T, r.Hint, name+".csr")
+			require.Contains(g.T, r.Hint.String(), name+".csr")
 			e.sign(name, year, both()...)
 		}
 		g.Must(g.Create())

@@ -109,16 +109,16 @@ func WithCredentialSources(v view.View, f advice.Finding) []advice.Finding {
 }
 
 // AddCredentialSources does the same for a refusal that these files would resolve.
-func AddCredentialSources(r *plan.Refusal, v view.View, c advice.Caller) {
+func AddCredentialSources(r *plan.Refusal, v view.View) {
 	if !slices.Contains([]string{safeguard.CA, safeguard.CAKey, safeguard.CertificateGiven}, r.Safeguard) && health.ClientCertificateProblem(v) == "" {
 		return
 	}
 	if where, commands := credentialsOnHosts(v); !where.IsEmpty() {
-		if r.Hint != "" {
-			where = plan.HintOf(r).Add(". ").Join(where)
+		if !r.Hint.IsEmpty() {
+			where = r.Hint.Add(". ").Join(where)
 		}
-		plan.SetHint(r, where)
-		r.HintCommands = plan.FormatCommands(c, v, commands)
+		r.Hint = where
+		r.HintCommands = commands
 	}
 }
 

@@ -189,7 +189,7 @@ func TestHostWithoutSudoIsNotTakenForDead(t *testing.T) {
 				}
 				return reach(spec)
 			}
-			require.Contains(g.T, g.Refusal(op, p, "sudo").Hint, "-askBecomePass")
+			require.Contains(g.T, g.Refusal(op, p, "sudo").Hint.String(), "-askBecomePass")
 		}
 	})
 }

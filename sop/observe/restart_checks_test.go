@@ -42,7 +42,7 @@ func TestRestartVerifiesTheSegmentsThatStatusLeavesOut(t *testing.T) {
 		plan, v, err = g.Plain().Runner.Explain(context.Background(), procedure.Restart{Since: time.Now()})
 		require.NoError(g.T, err)
 		require.Regexp(g.T, `the WAL on (\S+, ){2}\S+ cannot be verified without root`, plan.Text(v))
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "member-data").Hint, "removeMember "+m.Name)
+		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "member-data").Hint.String(), "removeMember "+m.Name)
 		stop, _, err := g.Operator().Runner.Explain(context.Background(), procedure.StopMember{Hosts: []string{m.Name}})
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(stop.Warnings, "\n"), "will not start again")

@@ -189,7 +189,7 @@ func TestRestoreTakesEveryForm(t *testing.T) {
 				require.NoError(t, os.WriteFile(g.File(), c.content, 0o600))
 				began := time.Now()
 				if c.waiver {
-					require.Contains(t, g.Refusal(g.Operator(), g.Restore(began), "snapshot-checksum").Hint, "-waive=snapshot-checksum")
+					require.Contains(t, g.Refusal(g.Operator(), g.Restore(began), "snapshot-checksum").Hint.String(), "-waive=snapshot-checksum")
 					g.Waive = []string{"snapshot-checksum"}
 				}
 				g.KillAtNth(g.Restore(began), "send the snapshot", 2)

@@ -120,7 +120,7 @@ func TestRunWithoutRoot(t *testing.T) {
 		op := g.Plain()
 		r := g.Refusal(op, procedure.AddMember{Host: fake.Hosts[3]}, "certificates")
 		require.Contains(g.T, r.Found, "/etc/etcd/server.crt cannot be read")
-		require.Contains(g.T, r.Hint, "ansible_become")
+		require.Contains(g.T, r.Hint.String(), "ansible_become")
 	})
 }
 

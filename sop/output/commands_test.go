@@ -122,12 +122,8 @@ func (c commandChecker) refusal(v view.View, err error) {
 		return
 	}
 	c.safeguards[r.Safeguard] = true
-	c.text(v, plan.HintOf(r))
-	if command, isValue := plan.ShowOf(r); isValue {
-		c.command(v, command)
-	} else {
-		c.command(v, advice.Shell(r.Show))
-	}
+	c.text(v, r.Hint)
+	c.command(v, r.ShowCommand())
 }
 
 // procedure checks the refusal of each safeguard in a plan. One that holds is made to refuse on a member's host.

@@ -46,13 +46,13 @@ type Ending struct {
 // Text reports how a run ended: what happened, whether it is safe to walk away, what is
 // pending, and the commands to go on and to give up. It offers no command that the last
 // observation shows to be refused.
-func (o Ending) Text() string { return o.text((*plan.Refusal).Text) }
+func (o Ending) Text() string { return o.text(plan.RefusalFormat{}) }
 
 // ResolutionText is Text for a refusal that the result of a dry run has already shown. It says how to
 // resolve the refusal, and does not repeat its safeguard and what was found.
-func (o Ending) ResolutionText() string { return o.text(plan.ResolutionText) }
+func (o Ending) ResolutionText() string { return o.text(plan.RefusalFormat{OmitsFindings: true}) }
 
-func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
+func (o Ending) text(format plan.RefusalFormat) string {
 	var b strings.Builder
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	o.Result.View = view.WithCaller(o.Result.View, o.Caller)
@@ -72,7 +72,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 		causes = unsafeBecause
 	}
 	if o.Err != nil {
-		b.WriteString(o.reason(len(causes) > 0, formatRefusal))
+		b.WriteString(o.reason(len(causes) > 0, format))
 	}
 	if errors.Is(o.Err, engine.ErrPlanChanged) { // -plan without -sudo may never show this plan
 		b.WriteString("The current plan is:\n" + o.currentPlanText())
@@ -204,7 +204,7 @@ func RemainingPlan(o Ending) plan.Plan {
 
 // reason says why a run stopped. A diagnosis replaces the general hint of a safeguard that
 // is about the state of the cluster.
-func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string) string {
+func (o Ending) reason(diagnosed bool, format plan.RefusalFormat) string {
 	var r *plan.Refusal
 	if !errors.As(o.Err, &r) {
 		if o.interrupted() {
@@ -214,32 +214,34 @@ func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string)
 		const word = "Error: "
 		return strings.TrimPrefix(textfmt.WrapText(word, "  ", o.Err.Error()), word)
 	}
+	format.Command = func(c advice.Command) string { return plan.FormatCommand(o.Caller, o.Result.View, c) }
 	if o.awaitsChoice() { // the choices follow
-		brief := plan.RefusalSpec{Host: r.Host, Found: r.Found}.Build()
-		brief.Safeguard = r.Safeguard // in the spec, it would add the safeguard's command
-		brief.Changed = r.Changed
-		return formatRefusal(brief)
+		brief := plan.Refusal{Safeguard: r.Safeguard, Host: r.Host, Found: r.Found, Changed: r.Changed}
+		format.OmitsShow = true
+		return brief.Format(format)
 	}
 	shown := *r
+	shown.Found = plan.ShortenRPCErrors(r.Found)
 	aboutCluster := []string{
 		safeguard.Quorum, safeguard.VotersAnswer, safeguard.Spare,
 		safeguard.NothingPending, safeguard.NoAlarm, safeguard.MemberData,
 	}
 	if diagnosed && slices.Contains(aboutCluster, r.Safeguard) {
-		shown.Hint = ""
+		shown.Hint = advice.Text{}
 	}
-	plan.SetHint(&shown, plan.HintOf(&shown).Add(o.hintObstacle(shown)))
+	shown.Hint = shown.Hint.Add(o.hintObstacle(shown))
 	var mistyped string
 	if !r.Changed && slices.Contains(aboutArguments, r.Safeguard) {
-		shown.Show, mistyped = "", "Check the command line for a mistyped argument.\n"
+		format.OmitsShow = true
+		mistyped = "Check the command line for a mistyped argument.\n"
 	}
 	if r.Safeguard == safeguard.Consent {
-		shown.Show = "" // it is no command; continueText has that
+		format.OmitsShow = true // continueText has the command
 	}
 	if !diagnosed {
-		observe.AddCredentialSources(&shown, o.Result.View, o.Caller)
+		observe.AddCredentialSources(&shown, o.Result.View)
 	}
-	return formatRefusal(plan.ForCaller(shown, o.Result.View, o.Caller)) + mistyped
+	return shown.Format(format) + mistyped
 }
 
 // aboutArguments are the safeguards that refuse an argument, whatever the state of the cluster.

@@ -47,7 +47,7 @@ func (o Ending) obstacle() *plan.Refusal {
 
 // hintObstacle says which other safeguard would refuse the first command of a hint. It is empty if none would.
 func (o Ending) hintObstacle(r plan.Refusal) string {
-	commands := plan.HintOf(&r).Commands()
+	commands := r.Hint.Commands()
 	first := slices.IndexFunc(commands, advice.Command.IsCall)
 	if first < 0 || len(o.Result.View.Hosts) == 0 {
 		return ""
@@ -126,7 +126,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	switch {
 	case errors.Is(o.Err, engine.ErrPlanChanged):
 		return fmt.Sprintf("Go on:   %s -expect=%s   # after you have reviewed it\n", o.Command, o.Result.Plan.Digest(v))
-	case refused && r.Safeguard == safeguard.Consent && r.Hint == "" && o.Result.Plan.Consent != nil:
+	case refused && r.Safeguard == safeguard.Consent && r.Hint.IsEmpty() && o.Result.Plan.Consent != nil:
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == safeguard.Consent:
 		return "Go on:   " + o.Command + " -plan -sudo\n"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
@@ -46,7 +47,7 @@ func TestExitStatus(t *testing.T) {
 
 func TestRefusalTextOfAnEnding(t *testing.T) {
 	r := &plan.Refusal{Safeguard: "spare", Host: "10.10.10.11", Found: "2 of 3 voters would be left, which is a text that is longer than one line can be",
-		Needed: "one that may fail", Show: "etcdctl endpoint status --cluster", Hint: "add a member first", Risk: "nothing may fail", Changed: true}
+		Needed: "one that may fail", Show: advice.Shell("etcdctl endpoint status --cluster"), Hint: advice.Say("add a member first"), Risk: "nothing may fail", Changed: true}
 	require.Equal(t, `refused by safeguard spare on 10.10.10.11, after changes were made
   found    2 of 3 voters would be left, which is a text that is longer than one
            line can be
@@ -137,7 +138,7 @@ func TestResolutionDoesNotRepeatTheRefusal(t *testing.T) {
 	t.Parallel()
 	ending := output.Ending{
 		Procedure: planned{},
-		Err:       &plan.Refusal{Safeguard: "no-alarm", Found: "NOSPACE is raised", Hint: "free space"},
+		Err:       &plan.Refusal{Safeguard: "no-alarm", Found: "NOSPACE is raised", Hint: advice.Say("free space")},
 		Result:    engine.Result{View: fake.ClusterView(3, 0, 0)},
 	}
 	require.Equal(t, 1, strings.Count(ending.Text(), "no-alarm"))

@@ -25,26 +25,9 @@ func printed(r plan.Refusal, v view.View, prefix string) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-func TestPlaceholdersOfAUsersSafeguardAreFilledIn(t *testing.T) {
-	v := fake.ClusterView(3, 0, 0)
-	v.Inventory.Path = "my hosts.yml"
-	v.Wanted.Unit, v.Wanted.Conf, v.Wanted.DataDir, v.Wanted.ClientPort, v.Wanted.PeerPort = "kv.service", "/etc/kv.yml", "/srv/kv", 12379, 12380
-	for show, want := range map[string]string{
-		"systemctl status etcd; ls -A DATA":                     "systemctl status kv.service; ls -A /srv/kv",
-		"systemctl show -p Environment etcd":                    "systemctl show -p Environment kv.service",
-		"grep quota /etc/etcd/etcd.conf; grep quota INVENTORY":  "grep quota /etc/kv.yml; grep quota 'my hosts.yml'",
-		"nc -z HOST PEER_PORT":                                  "nc -z 10.10.10.11 12380",
-		"ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status":   "ETCDCTL_ENDPOINTS=https://10.10.10.11:12379 etcdctl endpoint status",
-		"less /DATA/HOST.yml; etcd --version; systemctl cat pg": "less /DATA/HOST.yml; etcd --version; systemctl cat pg",
-	} {
-		require.Equal(t, "see "+want, printed(plan.Refusal{Host: "10.10.10.11", Show: show}, v, ""))
-	}
-	require.Equal(t, "see ssh HOST true", printed(plan.Refusal{Show: "ssh HOST true"}, v, ""), "it is about no single host")
-}
-
 func TestRefusalNamesTheProgram(t *testing.T) {
 	v := fake.ClusterView(3, 0, 0)
-	alarms := plan.RefusalSpec{Show: advice.Run(advice.TargetAlarmList)}.Build()
+	alarms := &plan.Refusal{Show: advice.Run(advice.TargetAlarmList)}
 	require.Equal(t, "see etcdrill alarm:list", printed(*alarms, v, ""))
 	const prefix = "INVENTORY='$1.yml' mage etcd:"
 	for want, hint := range map[string]advice.Text{
@@ -53,7 +36,7 @@ func TestRefusalNamesTheProgram(t *testing.T) {
 		"restart the clients; then restart etcd":  advice.Say("restart the clients; then restart etcd"),
 		"edit /srv/`status`/%s.yml, then @status": advice.Say("edit /srv/`status`/%s.yml").Add(", then %s", advice.Status()),
 	} {
-		r := plan.RefusalSpec{Hint: hint}.Build()
+		r := &plan.Refusal{Hint: hint}
 		require.Equal(t, "instead "+strings.ReplaceAll(want, "@", prefix), printed(*r, v, prefix))
 	}
 }
@@ -62,7 +45,7 @@ func TestCommandOfAHintHasALineOfItsOwn(t *testing.T) {
 	const prefix = "INVENTORY=/home/dba/clusters/production/pigsty.yml etcdrill "
 	migrate := advice.Run(advice.TargetMigrate, "10.0.0.1,10.0.0.2,10.0.0.3").With(advice.FlagPlan)
 	hint := advice.Say("to move all three: %s; then run %s. Check it", migrate, advice.Etcdctl("del", "--prefix", "/pg/a b/"))
-	r := plan.RefusalSpec{Safeguard: "valid-host", Hint: hint}.Build()
+	r := &plan.Refusal{Safeguard: "valid-host", Hint: hint}
 	require.Contains(t, output.Ending{Procedure: planned{}, Err: r, Prefix: prefix}.Text(), `
   instead  to move all three:
              `+prefix+`migrate 10.0.0.1,10.0.0.2,10.0.0.3 -plan
@@ -70,7 +53,6 @@ func TestCommandOfAHintHasALineOfItsOwn(t *testing.T) {
              etcdctl del --prefix '/pg/a b/'
            Check it
 `)
-	require.Contains(t, r.Hint, "`migrate 10.0.0.1,10.0.0.2,10.0.0.3 -plan`;", "the public field marks the calls")
 }
 
 func TestRefusalHasNoRawGRPCError(t *testing.T) {
@@ -80,13 +62,10 @@ func TestRefusalHasNoRawGRPCError(t *testing.T) {
 
 // The hosts of an embedded lab have the addresses of production.
 func TestRefusalInALabHasNoCommandForProduction(t *testing.T) {
-	r := &plan.Refusal{Safeguard: "new-hosts", Host: "10.10.10.11", Show: "ssh HOST true"}
-	text := output.Ending{Procedure: planned{}, Err: r, Result: engine.Result{View: fake.ClusterView(3, 0, 0)}, Caller: advice.Caller{Embedded: true}}.Text()
-	require.Contains(t, text, "ssh HOST true")
-
 	v := fake.ClusterView(3, 0, 0)
-	plan.SetShow(r, show.AsLogin("true").On(v, r.Host))
-	require.Contains(t, plan.ForCaller(*r, v, advice.Caller{Embedded: true}).Text(), "  see      # with lab:exec: ssh ")
+	r := &plan.Refusal{Safeguard: "new-hosts", Host: "10.10.10.11", Show: show.AsLogin("true").On(v, "10.10.10.11")}
+	ending := output.Ending{Procedure: planned{}, Err: r, Result: engine.Result{View: v}, Caller: advice.Caller{Embedded: true}}
+	require.Contains(t, ending.Text(), "  see      # with lab:exec: ssh ")
 }
 
 func TestRefusalOfAnArgumentIsShort(t *testing.T) {

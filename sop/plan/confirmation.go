@@ -38,7 +38,7 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	}
 	const needed = "the confirmation code, which is the cluster ID if there is one"
 	no := func(found string) error {
-		return RefusalSpec{Safeguard: safeguard.Consent, Found: found, Needed: needed}.Build()
+		return &Refusal{Safeguard: safeguard.Consent, Found: found, Needed: needed}
 	}
 	switch {
 	case c.Code == "":
@@ -48,8 +48,8 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	case a.Given != "":
 		// Do not reveal the right code after a wrong one. The user might retry with it and
 		// destroy the wrong cluster.
-		return RefusalSpec{Safeguard: safeguard.Consent, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
-			Needed: needed, Hint: advice.Say("check that this is the right inventory; -plan -sudo shows the code")}.Build()
+		return &Refusal{Safeguard: safeguard.Consent, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
+			Needed: needed, Hint: advice.Say("check that this is the right inventory; -plan -sudo shows the code")}
 	case a.In == nil:
 		return no("there is no terminal to ask for confirmation")
 	}

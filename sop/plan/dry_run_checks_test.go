@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/output"
@@ -33,7 +34,7 @@ func TestEveryFormOfADryRunAgrees(t *testing.T) {
 		{"holds", plan.Safeguard{Holds: fails(nil)}, nil, "no safeguard refuses it now", "", plan.PlanRecord{}},
 		{"refuses", plan.Safeguard{Holds: open}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
 		{"may pass with time", plan.Safeguard{Holds: open, Passing: plan.Settling}, nil, "would wait for x", "! x fails now, and a run would wait", plan.PlanRecord{Awaited: []string{"x"}}},
-		{"will not pass with time", plan.Safeguard{Holds: fails(plan.RefusalSpec{Permanent: true}.Build()), Passing: plan.Settling}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
+		{"will not pass with time", plan.Safeguard{Holds: fails(&plan.Refusal{Permanent: true}), Passing: plan.Settling}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
 		{"waived", plan.Safeguard{Holds: open, Risk: "some"}, []string{"x"}, "only waived safeguards fail", "! x fails, and is waived", plan.PlanRecord{}},
 		{"needs root", plan.Safeguard{Holds: fails(&view.Hidden{})}, nil, "the run checks the rest", "? x: ", plan.PlanRecord{NeedRoot: []string{"x"}}},
 	} {
@@ -151,10 +152,10 @@ func TestPlanNamesEachRefusalOnce(t *testing.T) {
 
 func TestRefusalNamesItsWaiverOnce(t *testing.T) {
 	t.Parallel()
-	r := plan.Refusal{Safeguard: "spare", Hint: "add a member, or add -waive=spare", Risk: "none may fail"}
+	r := plan.Refusal{Safeguard: "spare", Hint: advice.Say("add a member, or add -waive=spare"), Risk: "none may fail"}
 	require.Equal(t, 1, strings.Count(r.Text(), "-waive="), r.Text())
 	require.Contains(t, r.Text(), "-reason=TEXT")
-	r.Hint = "add -waive=spare:db1"
+	r.Hint = advice.Say("add -waive=spare:db1")
 	require.Contains(t, r.Text(), "-waive=spare -reason=TEXT", "the hint has another waiver")
 }
 

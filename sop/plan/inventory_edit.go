@@ -33,11 +33,11 @@ func (p Plan) Patch(v view.View) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", RefusalSpec{
+		return "", &Refusal{
 			Safeguard: safeguard.InventoryWritable,
 			Found:     err.Error(),
 			Hint:      advice.Say("edit the inventory yourself, before or after the run, and add -inventory=none"),
-		}.Build()
+		}
 	}
 	if v.Inventory.Edit != "patch" {
 		return "", nil

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -48,15 +47,6 @@ func TestCallForAnotherGroupKeepsTheInventory(t *testing.T) {
 		line := plan.FormatCommand(advice.Caller{Prefix: prefix}, v, advice.Restart().ForGroup("dcs"))
 		require.Equal(t, "CLUSTER=dcs INVENTORY=a.yml mage restart", line)
 	}
-}
-
-func TestAdviceHasPatronisOwnURL(t *testing.T) {
-	t.Parallel()
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		g.WithClients(3)
-		r := plan.Refusal{Host: fake.PgHosts[0], Show: "curl http://HOST:8008/patroni"}
-		require.Equal(g.T, "curl http://"+fake.PgHosts[0]+":8008/patroni", plan.ForCaller(r, g.Examine(), advice.Caller{}).Show)
-	})
 }
 
 func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {

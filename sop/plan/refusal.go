@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -10,31 +9,56 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A Refusal is the error of a safeguard that does not hold.
 type Refusal struct {
-	Safeguard string // the safeguard's name, as used with -waive
-	Host      string // the host that was checked; empty for the cluster
-	Found     string // what was found
-	Needed    string // what is required
-	Show      string // a command that shows the problem
-	Risk      string // the risk of waiving it; empty if it cannot be waived
-	Hint      string // what to do instead; commands of etcdrill are between backquotes
-	Changed   bool   // the run had already made changes before it was refused
+	// Safeguard is the name that -waive takes. A Condition leaves it empty, and gets that of its safeguard.
+	Safeguard string
+	Host      string         // the host that was checked; empty for the cluster
+	Found     string         // what was found
+	Needed    string         // what is required
+	Show      advice.Command // shows the problem; the default is the safeguard's
+	Risk      string         // the risk of waiving it; empty if it cannot be waived
+	Hint      advice.Text    // what to do instead
+	Permanent bool           // waiting will not fix it
+
+	HintCommands    []advice.Command // they carry out the Hint
+	SigningRequests []SigningRequest // certificates that an external CA has to sign
+
+	Changed      bool // the run had already made changes before it was refused
+	IsFailedStep bool // a step has failed, and the member that the run had stopped was started again
 
 	waivers    []neededWaiver // all that the check needs, this refusal's first
 	hasWaivers bool           // the run was given others
+}
 
-	show      advice.Command // see refusal_advice.go
-	hint      advice.Text
-	hintLines string // the hint as ForCaller has formatted it
+// For returns the refusal for the error of a condition, whose text comes before Found. It returns nil,
+// or an error that only needs root privileges, unchanged.
+func (r Refusal) For(err error) error {
+	if err == nil || IsHiddenError(err) {
+		return err
+	}
+	r.Found = err.Error() + r.Found
+	return &r
+}
 
-	Permanent       bool             // waiting will not fix it
-	SigningRequests []SigningRequest // certificates that an external CA has to sign
-	IsFailedStep    bool             // a step has failed, and the member that the run had stopped was started again
-	HintCommands    []string         // for Text: they carry out the Hint
+// OnEach returns the refusal once for each host.
+func (r Refusal) OnEach(hosts []string) (all RefusalList) {
+	for _, r.Host = range hosts {
+		all = append(all, new(r))
+	}
+	return all
+}
+
+// ShowCommand returns Show, or else the command that the safeguard declares for the refusals of a Plan method.
+func (r *Refusal) ShowCommand() advice.Command {
+	if r.Show.IsEmpty() {
+		return safeguard.Named(r.Safeguard).Show
+	}
+	return r.Show
 }
 
 // ErrRefused matches every Refusal in errors.Is.
@@ -135,70 +159,29 @@ func firstRefusalOf(v view.View, s Safeguard, why error) *Refusal {
 	} else {
 		r = *describeError(s, why)
 	}
-	r.Safeguard, r.Risk = s.Name, s.Risk
-	if r.Show == "" {
-		setSafeguardShow(&r, s, v)
+	if r.Show = r.ShowCommand(); r.Show.IsEmpty() {
+		r.Show = s.byHand().On(v, r.Host)
 	}
+	r.Safeguard = s.Name
+	r.Risk = s.Risk
 	return &r
 }
 
 // describeError words an error of a safeguard that is not a Refusal.
 func describeError(s Safeguard, why error) *Refusal {
 	if h, isHidden := errors.AsType[*view.Hidden](why); isHidden {
-		return RefusalSpec{
+		return &Refusal{
 			Host:   h.Host,
 			Found:  h.Path + " cannot be read by the current user on this host",
 			Needed: "root privileges, for a run that makes changes",
 			Hint:   advice.Say("use sudo (ansible_become: true), or log in as root"),
-		}.Build()
+		}
 	}
 	hint := "to diagnose the cluster: %s"
 	if s.Passing != Brief {
 		hint = "the wait for this condition timed out; check it with %s, then run the same command again"
 	}
-	return RefusalSpec{Found: fmt.Sprint(why), Hint: advice.Say(hint, advice.Status())}.Build()
-}
-
-// Text formats a refusal: the safeguard and the host, what was found and what is needed,
-// the command that shows it, and the waivers that the check needs, with their risks.
-func (r *Refusal) Text() string {
-	var b strings.Builder
-	head := "refused by safeguard " + r.Safeguard
-	if r.Host != "" {
-		head += " on " + r.Host
-	}
-	if r.Changed {
-		head += ", after changes were made"
-	}
-	b.WriteString(head + "\n")
-	row := func(name, s string) {
-		if s != "" {
-			b.WriteString(textfmt.WrapText(fmt.Sprintf("  %-8s ", name), strings.Repeat(" ", 11), s))
-		}
-	}
-	row("found", r.Found)
-	row("needed", r.Needed)
-	if r.Show != "" {
-		fmt.Fprintf(&b, "  %-8s %s\n", "see", r.Show)
-	}
-	row("instead", r.hintText())
-	for _, line := range r.HintCommands {
-		b.WriteString("  run      " + textfmt.Plain(line, false) + "\n")
-	}
-	if r.Risk != "" {
-		for _, line := range r.otherFailures() {
-			row("also", line)
-		}
-		row("waiving", r.waivingText())
-	}
-	return b.String()
-}
-
-func (r *Refusal) hintText() string {
-	if r.Hint == "" {
-		return ""
-	}
-	return cmp.Or(r.hintLines, HintOf(r).Lines(advice.Command.String))
+	return &Refusal{Found: fmt.Sprint(why), Hint: advice.Say(hint, advice.Status())}
 }
 
 // RefusalReason is the text of an error without the name of its safeguard.

@@ -29,8 +29,8 @@ func All(cs ...Condition) Condition {
 type Safeguard struct {
 	Name  string
 	Holds Condition
-	// Show is a command with which an administrator can check it by hand.
-	Show string
+	// Show is how an administrator checks it by hand. The default is the ByHand of its declaration.
+	Show show.Line
 	// Risk describes the risk of waiving the safeguard. It is empty if the safeguard cannot be
 	// waived.
 	Risk string
@@ -41,8 +41,16 @@ type Safeguard struct {
 	Also []string
 	// Ports is set if it needs the host's listening ports, which are not always observed.
 	Ports bool
+}
 
-	show *show.Line // see SafeguardSpec
+// Check returns a safeguard that needs nothing but its declaration and a condition.
+func Check(name string, holds Condition) Safeguard { return Safeguard{Name: name, Holds: holds} }
+
+func (s Safeguard) byHand() show.Line {
+	if s.Show.IsEmpty() {
+		return safeguard.Named(s.Name).ByHand
+	}
+	return s.Show
 }
 
 // UnwaivedError returns the part of a safeguard's error that is not waived, or nil if all of it is.

@@ -67,12 +67,12 @@ func RefuseUnknownSettings(name string, err error) error {
 	if IsHiddenError(err) {
 		return err
 	}
-	return RefusalSpec{
+	return &Refusal{
 		Host:   name,
 		Found:  UnknownSettingsText(name, err),
 		Needed: "the settings of every member",
 		Hint:   advice.Say("correct that and run the same command again"),
-	}.Build()
+	}
 }
 
 // A SettingDifference is a setting or a file on which members disagree.

@@ -30,12 +30,12 @@ func JoiningSettings(v view.View, name string) CarriedSettings {
 	c := CarrySettings(v, name, members)
 	if c.Unknown = unknown; len(members) == 0 {
 		c.Values = DefaultSettings(v, name)
-		c.Unknown = append(c.Unknown, RefusalSpec{
+		c.Unknown = append(c.Unknown, &Refusal{
 			Host:   name,
 			Found:  "no member's settings could be read",
 			Needed: "the settings of the running members",
 			Hint:   advice.Say("make a member's host reachable"),
-		}.Build())
+		})
 		return c
 	}
 	c.Values = WithOverrides(c.Values, OwnSettings(v, name))

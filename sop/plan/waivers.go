@@ -2,7 +2,6 @@ package plan
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -87,77 +86,4 @@ func (r *Refusal) withWaivers(more []neededWaiver, given []string) *Refusal {
 	}
 	r.waivers, r.hasWaivers = all, len(given) > 0
 	return r
-}
-
-// otherFailures describes what the waivers cover besides the refusal's own finding.
-func (r *Refusal) otherFailures() (lines []string) {
-	const mostPerSafeguard = 3
-	count := map[string]int{}
-	for i, w := range r.waivers {
-		isOwnFinding := w.safeguard == r.Safeguard && w.found == r.waivers[0].found
-		if i == 0 || isOwnFinding || w.found == "" {
-			continue
-		}
-		if count[w.safeguard]++; count[w.safeguard] > mostPerSafeguard {
-			continue
-		}
-		name := w.safeguard
-		if w.host != "" {
-			name += " on " + w.host
-		}
-		lines = append(lines, name+": "+ShortenRPCErrors(w.found))
-	}
-	return lines
-}
-
-// waivingText gives one value for -waive, and the risk of each safeguard in it.
-func (r *Refusal) waivingText() string {
-	needed := r.waivers
-	if len(needed) == 0 { // a Plan has built the refusal itself
-		needed = []neededWaiver{{safeguard: r.Safeguard, risk: r.Risk}}
-	}
-	var values, names, risks []string
-	for _, w := range needed {
-		if !slices.Contains(values, w.value()) {
-			values = append(values, w.value())
-		}
-		if !slices.Contains(names, w.safeguard) {
-			names = append(names, w.safeguard)
-			risks = append(risks, fmt.Sprintf("Risk of %s: %s", w.safeguard, w.risk))
-		}
-	}
-	flags, joining := "-waive="+strings.Join(values, ","), ""
-	isInHint := hasWord(r.Hint, flags)
-	if isInHint {
-		flags = "that waiver"
-	}
-	switch {
-	case r.hasWaivers: // an option cannot be given twice
-		joining = "; append the value to your present waivers, after a comma"
-	case isInHint:
-		joining = ", and needs -reason=TEXT"
-	default:
-		flags += " -reason=TEXT"
-	}
-	if len(names) == 1 {
-		return flags + " skips this check" + joining + ". Risk: " + r.Risk
-	}
-	return flags + " skips these checks" + joining + ". " + strings.Join(risks, ". ")
-}
-
-func hasWord(text, word string) bool {
-	return slices.ContainsFunc(strings.Fields(text), func(w string) bool { return strings.TrimRight(w, ".,;)") == word })
-}
-
-// ResolutionText is the Text of a refusal without what the result of a dry run says: the names of the
-// safeguards that fail, and what they have found.
-func ResolutionText(refusal *Refusal) string {
-	r := *refusal
-	r.Found = ""
-	r.waivers = slices.Clone(r.waivers)
-	for i := range r.waivers {
-		r.waivers[i].found = ""
-	}
-	_, rows, _ := strings.Cut(r.Text(), "\n")
-	return rows
 }

@@ -26,12 +26,12 @@ func AlarmCause(v view.View, a view.Alarm) error {
 	case "CORRUPT":
 		return corruptAlarmCause(v, a)
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Found:  fmt.Sprintf("alarm %q is unknown to etcdrill", a.Kind),
 		Needed: "a NOSPACE or CORRUPT alarm",
 		Hint: advice.Say("look the alarm up in etcd's release notes, remove its cause, then run: %s",
 			advice.Etcdctl("alarm", "disarm")),
-	}.Build()
+	}
 }
 
 // firstAlarmCause returns the cause of the first alarm that still has one.
@@ -69,33 +69,33 @@ func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
 	needed := fmt.Sprintf("at most %.0f %% of the quota", 100*MaxQuotaShare)
 	switch {
 	case quota == 0:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   h,
 			Found:  "the quota is unknown, and the database size is " + textfmt.Bytes(l.DBSize),
 			Needed: "a quota that can be read",
 			Hint: advice.Say("make "+h+" reachable over SSH; or, ").
 				Add("if its database is well below its quota: %s", advice.Etcdctl("alarm", "disarm")),
-		}.Build()
+		}
 	case float64(l.DBSize) <= limit:
 		return nil
 	case float64(SizeAfterDefrag(v, l)) <= limit:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: h,
 			Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use",
 				textfmt.Bytes(l.DBSize), textfmt.Bytes(quota), textfmt.Bytes(used)),
 			Needed: needed,
 			Hint: advice.Say("release the unused space: %s; to free more, first run %s",
 				defragEverything(), advice.Compact()),
-		}.Build()
+		}
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   h,
 		Found:  fmt.Sprintf("%s of the quota of %s is in use", textfmt.Bytes(used), textfmt.Bytes(quota)),
 		Needed: needed,
 		Hint: advice.Say("run %s, then %s. If that is not enough, delete keys, "+
 			"or raise etcd_quota_backend_bytes in the inventory and run %s",
 			advice.Compact(), defragEverything(), step.RollOutSettings(v)),
-	}.Build()
+	}
 }
 
 // defragRemainder is the unused space that a defragmentation may leave: etcd's next commits free a few pages again.
@@ -126,20 +126,20 @@ func corruptAlarmCause(v view.View, a view.Alarm) error {
 	case guard.HashesEqual(v) && (!listed || len(v.Voters()) > 1):
 		return nil
 	case a.Member == 0:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "the members have different data, and no majority has the same hash",
 			Needed: "proof of which member is corrupt",
 			Hint:   hint,
-		}.Build()
+		}
 	case listed:
 		h := v.HostOf(m)
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   h,
 			Found:  "member " + view.ID(a.Member) + " has different data than the others and is still a member",
 			Needed: "a new member in its place, with a copy of the other members' data",
 			Hint: hint.Add(". If it is this member: %s; without a spare host: %s, then %s",
 				advice.Run(advice.TargetReplaceMember, h, "NEW"), advice.RemoveMember(h), advice.AddMember(h)),
-		}.Build()
+		}
 	}
 	return checkRemainingHashes(v)
 }
@@ -158,12 +158,12 @@ func checkRemainingHashes(v view.View) error {
 	voters := v.Voters()
 	for _, m := range voters {
 		if l := v.LookOf(m.ID); !l.Hashed || !sameHashRange(l, v.LookOf(voters[0].ID)) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   v.HostOf(m),
 				Found:  "it is unknown whether this member has the same data as the others",
 				Needed: "the same hash on all voters, at the same compacted revision",
 				Hint:   restartForHashHint(v),
-			}.Build()
+			}
 		}
 	}
 	return nil

@@ -44,7 +44,7 @@ func AlarmsOf(v view.View) AlarmReport {
 	for _, a := range view.ActiveAlarms(v) {
 		s := AlarmStatus{Kind: a.Kind, Member: view.ID(a.Member), Host: HostOfID(v, a.Member)}
 		if why, ok := AlarmCause(v, a).(*plan.Refusal); ok { //nolint:errorlint // cause does not wrap it
-			s.Cause, s.On, s.Remedy = why.Found, why.Host, plan.FormatText(v, plan.HintOf(why))
+			s.Cause, s.On, s.Remedy = why.Found, why.Host, plan.FormatText(v, why.Hint)
 		}
 		r.Alarms = append(r.Alarms, s)
 	}

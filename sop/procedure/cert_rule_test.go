@@ -311,7 +311,7 @@ func TestOnlyTheSignPhaseMovesAWorkingMemberToTheNewCA(t *testing.T) {
 		g.RotationPhase(view.Trust)
 		g.KillAt(procedure.RotateAuthority{Stride: view.Sign}, "issue the certificate")
 		r := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.SameCertificate)
-		require.Contains(g.T, r.Hint, "-ca=sign")
+		require.Contains(g.T, r.Hint.String(), "-ca=sign")
 
 		g.PutFile(h, config.ServerKeyPath, "damaged")
 		g.Must(procedure.RepairMember{Hosts: []string{h}, Since: time.Now()})

@@ -98,12 +98,12 @@ func (p Compact) watchWarnings(v view.View) (all []advice.Note) {
 func (p Compact) revisionExists() plan.Safeguard {
 	return plan.Check(safeguard.PastRevision, func(v view.View) error {
 		if now := v.Revision(); p.Revision > now {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("revision %d is in the future; the current revision is %d", p.Revision,
 					now),
 				Needed: "a revision that is not newer than the current one",
 				Hint:   advice.Say("give an older revision, or use -keep=N"),
-			}.Build()
+			}
 		}
 		return nil
 	})

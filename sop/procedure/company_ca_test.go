@@ -94,14 +94,14 @@ func TestCompanyCAFromCreationToRenewal(t *testing.T) {
 				return []*x509.Certificate{leaf, issuing.cert}
 			}
 			save(g.PKI().CACertPath(), c.bundle, nil)
-			chain := supply(g.Refused(g.Operator(), g.Create(), safeguard.CertificateGiven).Hint)
+			chain := supply(g.Refused(g.Operator(), g.Create(), safeguard.CertificateGiven).Hint.String())
 			g.UpWith()
 			require.Equal(g.T, chain, certs.All(g.CertOn(first))[:2], "%+v", c)
 
 			g.PutFile(first, config.CAPath, string(certs.Encode(root.cert))) // that is enough
 			require.NoError(g.T, os.Remove(g.PKI().CSRPath("etcd-1")))
 			time.Sleep(time.Hour)
-			chain = supply(g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint)
+			chain = supply(g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint.String())
 			g.Must(procedure.RotateCerts{Since: time.Now()})
 			require.Equal(g.T, chain, certs.All(g.CertOn(first))[:2], "%+v", c)
 		})
@@ -114,7 +114,7 @@ func withCompanyCA(t *testing.T, test func(g *fake.Rig, root, issuing *companyCA
 		root := newCompanyCA(g.T, "root", nil)
 		issuing := newCompanyCA(g.T, "issuing", root)
 		saveCerts(g, g.PKI().CACertPath(), root.cert)
-		hint := g.Refused(g.Operator(), g.Create(), safeguard.CertificateGiven).Hint
+		hint := g.Refused(g.Operator(), g.Create(), safeguard.CertificateGiven).Hint.String()
 		saveCerts(g, g.PKI().CertPath("etcd-1"), issuing.answer(g, hint, "etcd-1"), issuing.cert)
 		g.UpWith()
 		time.Sleep(time.Hour)
@@ -126,7 +126,7 @@ func TestRenewalByAnotherIssuingCAWithTheKeyOnlyOnTheHost(t *testing.T) {
 	t.Parallel()
 	withCompanyCA(t, func(g *fake.Rig, root, _ *companyCA) {
 		require.NoError(g.T, os.RemoveAll(filepath.Dir(g.PKI().KeyPath("etcd-1"))))
-		hint := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint
+		hint := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint.String()
 		next := newCompanyCA(g.T, "next", root)
 		chain := []*x509.Certificate{next.answer(g, hint, "etcd-1"), next.cert}
 		saveCerts(g, g.PKI().CertPath("etcd-1"), chain...)
@@ -170,7 +170,7 @@ func TestUnfitCertificateIsRefusedWithItsFileAndTheReason(t *testing.T) {
 func TestMigrateWritesAllSigningRequestsAtOnce(t *testing.T) {
 	t.Parallel()
 	withCompanyCA(t, func(g *fake.Rig, _, _ *companyCA) {
-		hint := g.Refused(g.Operator(), fake.To(1, 2, 3), safeguard.CertificateGiven).Hint
+		hint := g.Refused(g.Operator(), fake.To(1, 2, 3), safeguard.CertificateGiven).Hint.String()
 		for _, member := range []string{"etcd-2", "etcd-3"} {
 			require.Contains(g.T, hint, g.PKI().CSRPath(member))
 			require.FileExists(g.T, g.PKI().CSRPath(member))

@@ -49,7 +49,7 @@ func rootPasswordForCreate() plan.Safeguard {
 	s.Holds = func(v view.View) error {
 		err := isGiven(v)
 		if r, refused := errors.AsType[*plan.Refusal](err); refused {
-			plan.SetHint(r, advice.Say(guard.CredentialsHint(v)+"; for a cluster without authentication, use -auth=false"))
+			r.Hint = advice.Say(guard.CredentialsHint(v) + "; for a cluster without authentication, use -auth=false")
 		}
 		return err
 	}

@@ -112,7 +112,7 @@ func TestPasswordFromTheMembers(t *testing.T) {
 		_, _, err := op.Runner.Explain(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
 		var r *plan.Refusal
 		require.ErrorAs(t, err, &r)
-		require.Contains(t, r.Hint, "cannot be read without root")
+		require.Contains(t, r.Hint.String(), "cannot be read without root")
 
 		g.World.Machines[fake.Hosts[0]].Files[config.PassPath].Content = []byte(fake.Secret + "\n")
 		g.MustAs(withoutPassword(g), procedure.AddMember{Host: fake.Hosts[3]})

@@ -41,12 +41,12 @@ func (p CreateCluster) clientSafeguards(v view.View, data memberData) []plan.Saf
 			hint = "give the client a user of its own and a password, or use -auth=false"
 		}
 		if why != "" {
-			refusals = append(refusals, plan.RefusalSpec{
+			refusals = append(refusals, &plan.Refusal{
 				Host:   c.host,
 				Found:  "the new cluster would reject the client with " + c.Path + ": " + why,
 				Needed: "a cluster that accepts its clients",
 				Hint:   advice.Say(hint),
-			}.Build())
+			})
 		}
 	}
 	return []plan.Safeguard{plan.Waivable(plan.Check(safeguard.ClientsAccepted, func(view.View) error {

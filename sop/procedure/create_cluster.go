@@ -231,7 +231,7 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View, command string) (vie
 		// A real run must be able to read the files that show this, or it is refused.
 		plan.Warn(pl, v, advice.NoteOn(r.Host, "without root, it is unknown whether the existing etcd may be replaced: %s",
 			plan.RefusalReason(err)))
-		readable := plan.SafeguardSpec{Name: r.Safeguard, Show: show.UnitAndData(), Holds: health.CheckConfigsReadable}.Build()
+		readable := plan.Safeguard{Name: r.Safeguard, Show: show.UnitAndData(), Holds: health.CheckConfigsReadable}
 		pl.Needs = append(pl.Needs, readable)
 	}
 	pl.Consent = plan.ConsentFor(v, "set aside", command)
@@ -256,12 +256,12 @@ func (p CreateCluster) checkNotOnlyStopped(v view.View) error {
 	if asksToClean || health.ClassifyOutage(v).Cause != health.OutageStopped {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.EtcdClean,
 		Found:     "the cluster was stopped for a planned outage, and has its data",
 		Needed:    "-clean=true, to replace it with an empty one",
 		Hint:      advice.Say("to start it: %s", advice.Run(advice.TargetStartCluster)),
-	}.Build()
+	}
 }
 
 // renameWarnings lists the members that get another name. Monitoring and scripts may use the old one.

@@ -139,7 +139,7 @@ func TestCreateWhereTheClusterHasMovedAway(t *testing.T) {
 		g.Must(fake.To(4, 5, 6))
 		g.Write(old)
 		r := g.Refusal(g.Operator(), g.Create(), "moved-away")
-		require.Contains(g.T, r.Hint, fake.Hosts[3])
+		require.Contains(g.T, r.Hint.String(), fake.Hosts[3])
 		require.Equal(g.T, fake.VotersText(4, 5, 6), g.Roles())
 		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
 		require.Equal(g.T, fake.VotersText(4, 5, 6), g.Roles(), "it is only forgotten")

@@ -78,7 +78,7 @@ func seedSafeguards(v view.View, data memberData, canPause plan.Safeguard) (need
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
 // So it is if the data was lost: nothing is set aside then, and only etcd.conf or its backup remains.
 func NotMovedAway(resumed bool) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.MovedAway,
 		Show: show.Shell(shell.Comment("etcdctl member list", "on the hosts of other copies of the inventory")),
 		Holds: func(v view.View) error {
@@ -91,7 +91,7 @@ func NotMovedAway(resumed bool) plan.Safeguard {
 			if wasTornDown(v, resumed) || (resumed && wasConfigured(v)) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: "none of these hosts has etcd, but cluster " + view.ID(v.Admin.ClusterID) +
 					" is recorded for this inventory and may be running on other hosts",
 				Needed: "no other cluster recorded for this inventory",
@@ -100,9 +100,9 @@ func NotMovedAway(resumed bool) plan.Safeguard {
 					"give each inventory its own directory. ").
 					Add("If that cluster no longer exists, delete the record: %s",
 						advice.Run(advice.TargetDestroyCluster)),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 func wasTornDown(v view.View, resumed bool) bool {
@@ -156,7 +156,7 @@ func caExpiryWarnings(v view.View) []advice.Note {
 // caForCreate allows a CA to be created only if no host has one. Otherwise the CA in files/pki
 // must be the one that the members use.
 func caForCreate() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.CA,
 		Show: show.Shell("ls -l %s/ca", show.PKIDir()),
 		Holds: func(v view.View) error {
@@ -164,21 +164,21 @@ func caForCreate() plan.Safeguard {
 				return nil
 			}
 			if v.Admin.CAProblem != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found:  v.Admin.CAProblem,
 					Needed: "a valid CA in files/pki, or none at all",
 					Hint:   advice.Say("correct the files, or copy files/pki from the admin host that created the CA"),
-				}.Build()
+				}
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && !v.Taken.Before(ends) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found: "the CA in files/pki expired at " +
 						ends.Format(time.RFC3339) + ", and all certificates expired with it",
 					Needed: "a CA that has not expired",
 					Hint: advice.Say("renew it with its existing key: %s; "+
 						"to see how to install it on existing members: %s",
 						advice.RotateCA(plan.RenewCAPhase), advice.Status()),
-				}.Build()
+				}
 			}
 			onHost := guard.CheckCAOn
 			if v.Admin.CA == "" {
@@ -194,7 +194,7 @@ func caForCreate() plan.Safeguard {
 			}
 			return hidden
 		},
-	}.Build()
+	}
 }
 
 // noCAOn checks that a host has no CA certificate yet, so that a CA may be created. Pigsty
@@ -206,7 +206,7 @@ func noCAOn(v view.View, name string) error {
 			return err
 		}
 		if hv.Facts.Files[path].Exists {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "the host has the CA certificate " + path + ", but there is no CA in files/pki",
 				Needed: "the CA that signed this host's certificates",
@@ -214,7 +214,7 @@ func noCAOn(v view.View, name string) error {
 					"If the CA is permanently lost, move "+path+" away on every host; ").
 					Add("then run %s. It creates a new CA, which all clients must trust",
 						advice.Run(advice.TargetCreateCluster)),
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -229,13 +229,13 @@ func portsFree(name string) plan.Safeguard {
 		spec := v.Spec(name)
 		for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 			if by, taken := facts.Ports[port]; taken {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("port %d is in use by %s (address already in use), "+
 						"and %s is not running", port, by, v.UnitName(name)),
 					Needed: "free client and peer ports",
 					Hint:   advice.Say("stop the process that listens on the port"),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -257,12 +257,12 @@ func dataDirEmptyOrOf(name string, id uint64) plan.Safeguard {
 			if who, err := view.Identify(d.WALHead); err == nil && who.Cluster == id {
 				continue
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  path + " contains data that does not belong to the new cluster",
 				Needed: "an empty data directory",
 				Hint:   advice.Say("move the contents elsewhere, then run the same command again"),
-			}.Build()
+			}
 		}
 		return nil
 	}))

@@ -174,11 +174,11 @@ func noAlarmButNoSpace() plan.Safeguard {
 	s.Holds = func(v view.View) error {
 		for _, a := range v.Alarms() {
 			if !strings.Contains(a, "NOSPACE") {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found:  "alarm raised: " + a,
 					Needed: "no alarm other than NOSPACE",
 					Hint:   advice.Say("find the corrupt member first: %s", advice.Run(advice.TargetAlarmList)),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -193,12 +193,12 @@ func versionsDefragmentSafely() plan.Safeguard {
 		var all plan.RefusalList
 		for _, l := range v.Looks {
 			if runs := version.Etcd(l.Version); runs.Has(version.DefragmentsUnsafely) {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   l.Host,
 					Found:  "the member runs etcd " + l.Version,
 					Needed: "etcd " + version.DefragmentsUnsafely.FixedFor(runs).String() + " or newer (etcd#14685)",
 					Hint:   advice.Say("upgrade first: %s", advice.Upgrade("VERSION")),
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(nil)
@@ -210,12 +210,12 @@ func roomToDefrag(name string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.Disk, func(v view.View) error {
 		facts, err := view.HostFacts(v, name)
 		if err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  fmt.Sprintf("the free disk space cannot be determined: %v", err),
 				Needed: "room for a second copy of the database",
 				Hint:   advice.Say("restore SSH access to the host, or check the space yourself and add -waive=disk"),
-			}.Build()
+			}
 		}
 		m, _ := v.At(name)
 		l, path := v.LookOf(m.ID), v.Spec(name).DataDir
@@ -224,13 +224,13 @@ func roomToDefrag(name string) plan.Safeguard {
 			return &view.Hidden{Host: name, Path: path}
 		}
 		if need := l.DBUsed + l.DBUsed/10; d.FreeBytes < need {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("%s are free for %s, and the database has %s in use",
 					textfmt.Bytes(d.FreeBytes), path, textfmt.Bytes(l.DBUsed)),
 				Needed: textfmt.Bytes(need) + ": the size in use plus 10%",
 				Hint:   advice.Say("free disk space on the host first"),
-			}.Build()
+			}
 		}
 		return nil
 	}))

@@ -33,12 +33,12 @@ func patronictlLogsIn() plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.PatronictlLogin, func(v view.View) error {
 		var all plan.RefusalList
 		for _, file := range patronictlWithoutLogin(v) {
-			all = append(all, plan.RefusalSpec{
+			all = append(all, &plan.Refusal{
 				Host:   file.Host,
 				Found:  file.At + " has no login, so patronictl would be locked out",
 				Needed: "a patronictl that logs in",
 				Hint:   advice.Say("add " + patronictlLogin + ". Make the file readable only for the administrators"),
-			}.Build())
+			})
 		}
 		return all.OrElse(nil)
 	}))
@@ -55,12 +55,12 @@ func unknownClientsLogIn() plan.Safeguard {
 		if len(all) == 0 {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
 			Needed: "a manual check of those clients",
 			Hint: advice.Say("create a user for each of those clients, and restart it with that login; " +
 				"then add -waive=unknown-clients"),
-		}.Build()
+		}
 	}))
 }
 

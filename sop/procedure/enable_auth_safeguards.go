@@ -64,7 +64,7 @@ func loginSafeguards(v view.View) []plan.Safeguard {
 
 // checkLoginCanBeWritten refuses a client without a login, unless the run can give it one.
 func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
-	refusal := plan.RefusalSpec{
+	refusal := plan.Refusal{
 		Host:   c.Host,
 		Found:  c.Path + " has no user and password",
 		Needed: "a client that logs in",
@@ -87,7 +87,7 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 	default:
 		return nil
 	}
-	return refusal.Build()
+	return &refusal
 }
 
 const addLoginByHand = "add a user and password to the file, and reload the client. They are harmless while " +
@@ -112,14 +112,14 @@ func checkOnePassword(v view.View, c plan.ClientCredentials, sameUser []plan.Cli
 	if len(sameUser) == 0 || sameUser[0].Password == c.Password {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: c.Host,
 		Found: fmt.Sprintf("%s would log in as %s with a different password than %s on %s",
 			c.Path, c.User, sameUser[0].Path, sameUser[0].Host),
 		Needed: "one password for each user",
 		Hint: advice.Say("use the same password in both files; a file without a login gets " +
 			varname.ClientPassword + " from " + v.Inventory.Path),
-	}.Build()
+	}
 }
 
 // A loginCheck returns the reason why a client would be locked out, or nil.
@@ -127,20 +127,20 @@ type loginCheck func(plan.ClientCredentials) error
 
 // clientCredentials applies a check to every known client whose login can be read.
 func clientCredentials(checkIn func(view.View) loginCheck) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.ClientCredentials,
 		Show: show.Shell("etcdctl user list; etcdctl role list"),
 		Holds: func(v view.View) error {
 			for _, name := range plan.EndpointListHosts(v) {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host: name,
 						Found: name + " cannot be reached, so the credentials of its clients cannot be " +
 							"checked: " + h.Problem,
 						Needed: "SSH access to every host that has clients",
 						Hint: advice.Say(view.AccessAdvice(h, "bring the host back, "+
 							"or remove it from the inventory if it is permanently gone")),
-					}.Build()
+					}
 				}
 			}
 			check := checkIn(v)
@@ -150,7 +150,7 @@ func clientCredentials(checkIn func(view.View) loginCheck) plan.Safeguard {
 				if why := plan.CheckLoginReadable(v, c); why != nil {
 					hidden = why
 				} else if c.User == "" && c.Client.Patroni(h.Facts).IgnoresLoginVariables(h.Facts) {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   c.Host,
 						Needed: "a client that logs in",
 						Found: "Patroni ignores PATRONI_ETCD3_USERNAME unless another PATRONI_ETCD3_ " +
@@ -158,14 +158,14 @@ func clientCredentials(checkIn func(view.View) loginCheck) plan.Safeguard {
 						Hint: advice.Say("also set PATRONI_ETCD3_PROTOCOL and restart Patroni (on a primary, switch over first), " +
 							"or put the login in " +
 							c.Path),
-					}.Build()
+					}
 				} else if err := check(c); err != nil {
 					return err
 				}
 			}
 			return hidden
 		},
-	}.Build()
+	}
 }
 
 // clientsLoadedCredentials requires that clients have loaded the credentials that are in their files.
@@ -177,7 +177,7 @@ func clientsLoadedCredentials() plan.Safeguard {
 func clientsCanLoadCredentials() plan.Safeguard { return clientsTold(step.CanLoadLogin) }
 
 func clientsTold(isExempt func(view.View, plan.ClientCredentials) bool) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.ClientsTold,
 		Show: show.OnHost("systemctl show -p ExecMainStartTimestamp %s %s", step.PatroniUnit(), step.VIPManagerUnit()),
 		Holds: func(v view.View) error {
@@ -191,17 +191,17 @@ func clientsTold(isExempt func(view.View, plan.ClientCredentials) bool) plan.Saf
 					all[n-1].Found += "; " + found
 					continue
 				}
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   c.Host,
 					Found:  found,
 					Needed: "programs that have loaded their user and password",
 					Hint: advice.Say("on that host, restart vip-manager and reload Patroni; " +
 						"a reload cannot be detected, so then add -waive=clients-told:" + c.Host),
-				}.Build())
+				})
 			}
 			return all.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 // checkClientLogin returns the reason why a client would be locked out, or nil. The root user is created
@@ -219,30 +219,30 @@ func checkClientLogin(v view.View, c plan.ClientCredentials) error {
 		advice.Etcdctl("role", "grant-permission", "--prefix=true", user, fmt.Sprint(wants), c.Prefix),
 		advice.Etcdctl("user", "grant-role", user, user))
 	lacks := func(format string, args ...any) error {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   c.Host,
 			Found:  fmt.Sprintf(format, args...),
 			Needed: "a client that logs in as a user with the permissions it needs",
 			Hint:   hint,
-		}.Build()
+		}
 	}
 	switch {
 	case !c.IsComplete():
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   c.Host,
 			Found:  c.Path + " has no user and password",
 			Needed: "a client that logs in",
 			Hint:   advice.Say(addLoginByHand),
-		}.Build()
+		}
 	case c.User == view.RootName && c.Password != root:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: c.Host,
 			Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get",
 				c.Path),
 			Needed: "a client with valid credentials",
 			Hint: advice.Say("give the client its own user; or use the client's password for root, " +
 				"in ETCDCTL_PASSWORD or in etcd_root_password in the inventory"),
-		}.Build()
+		}
 	case c.User == view.RootName:
 		return nil
 	case a == nil:
@@ -288,43 +288,43 @@ func PermissionCovers(p *authpb.Permission, key string, all bool) bool {
 
 // rootPasswordGiven requires that a password for root was given.
 func rootPasswordGiven() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.RootPassword,
 		Show: show.Shell("env | grep -c ETCDCTL_PASSWORD"),
 		Holds: func(v view.View) error {
 			if v.Admin.User == view.RootName {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  "no password for etcd's root user was given",
 				Needed: "a password for root",
 				Hint:   advice.Say(guard.CredentialsHint(v)),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 // versionsAllowMemberList requires that no member runs a version that allows only root to read the member
 // list. Patroni must read that list.
 func versionsAllowMemberList() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.AuthVersion,
 		Show: show.Shell("etcdctl endpoint status --cluster -w table"),
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if version.Etcd(l.Version).Has(version.ListsMembersOnlyToRoot) && len(v.Wanted.Postgres) > 0 {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host: l.Host,
 						Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
 							"and Patroni must read it",
 						Needed: "a patch release without that bug",
 						Hint:   advice.Say("upgrade first: %s", advice.Upgrade("VERSION")),
-					}.Build()
+					}
 				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // patronisLogIn requires that every Patroni with a user is compatible with an etcd release.
@@ -348,7 +348,7 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 		if !isPatroni || !mayHaveUser {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.SafeguardSpec{
+		all = append(all, plan.Waivable(plan.Safeguard{
 			Name: safeguard.PatroniVersion,
 			Show: show.OnHost("patroni --version"),
 			Holds: func(v view.View) error {
@@ -359,21 +359,21 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 				if why := view.CheckReadableOn(v, c.Host, c.Path); why != nil {
 					return why
 				}
-				r := plan.RefusalSpec{
+				r := &plan.Refusal{
 					Host: c.Host,
 					Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
 						"but is incompatible with authentication in etcd %s", textfmt.OrNone(m.Version), with),
 					Needed: "Patroni " + patroni.FirstToLogIn + " or newer",
 					Hint:   advice.Say("upgrade Patroni first, replicas before the primary"),
-				}.Build()
+				}
 				if err != nil {
 					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with "+
 						"authentication in etcd %s: %v", with, err)
-					plan.SetHint(r, advice.Say("get that Patroni to run first; this shows how: %s", advice.StatusAsRoot()))
+					r.Hint = advice.Say("get that Patroni to run first; this shows how: %s", advice.StatusAsRoot())
 				}
 				return r
 			},
-		}.Build()))
+		}))
 	}
 	return all
 }

@@ -137,7 +137,7 @@ func TestEnableAuthRefusesClientsWithoutAccess(t *testing.T) {
 		grants(g, "pg", "pg-secret", "/pg/", authpb.READ)
 		r = g.Refusal(g.AsRoot(), p, "client-credentials")
 		require.Contains(g.T, r.Found, "no permission to readwrite /pg/pg-test/")
-		require.Contains(g.T, r.Hint, "readwrite /pg/pg-test/")
+		require.Contains(g.T, r.Hint.String(), "readwrite /pg/pg-test/")
 		g.Etcd().Roles["pg"] = []*authpb.Permission{{PermType: authpb.READWRITE, Key: []byte("/pg/pg-test/")}, {PermType: authpb.READ, Key: []byte("/pg/pg-test/leader")}}
 		r = g.Refusal(g.AsRoot(), p, "client-credentials")
 		require.Contains(g.T, r.Found, "no permission to readwrite /pg/pg-test/", "it was granted without --prefix")

@@ -36,20 +36,20 @@ func checkPathOf34(v view.View, to version.Version) error {
 	leavesMinor := to.Line() != low.Line()
 	switch {
 	case !canReach(v, to):
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownVersion,
 			Found:     fmt.Sprintf("the cluster runs %s or newer, and etcdrill cannot take a cluster back to %s", low, to.Line()),
 			Hint:      advice.Say("give a release of " + version.UpgradeTargets()),
-		}.Build()
+		}
 	case leavesMinor && hasAuth && low.Lacks(version.CanUpgradeWithAuth):
 		hint := advice.Say("run %s, which keeps the users and roles, and lets every client in; "+
 			"then run the same command again, and after it %s",
 			advice.Etcdctl("auth", "disable"), advice.Etcdctl("auth", "enable"))
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownVersion,
 			Found:     fmt.Sprintf("authentication is enabled, and etcd does not support a rolling upgrade from %s with it", low.Line()),
 			Hint:      hint,
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -67,24 +67,24 @@ func checkAuthAllowsUpgrade(v view.View) error {
 		return nil
 	}
 	hint := advice.Say("first: %s", advice.Upgrade(low.NextUpgrade().String()))
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.KnownVersion,
 		Found:     fmt.Sprintf("a member runs etcd %s, from which there is no rolling upgrade once authentication is enabled", low.Line()),
 		Hint:      hint,
-	}.Build()
+	}
 }
 
 // refuseRestoreWithoutEtcdutl is the refusal for a host that has such a release, and is to keep it.
 func refuseRestoreWithoutEtcdutl(name string, installed version.Version) error {
 	first := version.HasEtcdutl.Since()
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  "the host has etcd " + installed.Line() + ", which has no etcdutl and cannot bump the revision in a restore",
 		Needed: "etcd " + first.Line() + " or newer",
 		Hint: advice.Say("restore the snapshot with etcd " + first.Line() + ": set etcd_version to " + first.NewestTested().String() +
 			", set etcd_binary_from and etcd_binary_sha256 to its binary, with etcdutl beside it, " +
 			"and add -waive=" + safeguard.Versions),
-	}.Build()
+	}
 }
 
 // v2KeyWarnings says what a snapshot lacks if a member serves the v2 API.

@@ -52,11 +52,11 @@ func TestWhat34CannotDoIsRefusedFirst(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Runs("3.4.23")
 		g.UpWith()
-		require.Contains(t, g.Refused(g.Operator(), procedure.EnableAuth{}, "known-version").Hint, "upgrade 3.5.37")
+		require.Contains(t, g.Refused(g.Operator(), procedure.EnableAuth{}, "known-version").Hint.String(), "upgrade 3.5.37")
 
 		g.Etcd().Auth = true
 		r := g.Refusal(g.AsRoot(), procedure.Upgrade{Version: "3.5.35"}, "known-version")
-		require.Contains(t, r.Hint, "etcdctl auth disable")
+		require.Contains(t, r.Hint.String(), "etcdctl auth disable")
 	})
 }
 
@@ -66,7 +66,7 @@ func TestRestoreNeeds35(t *testing.T) {
 		g.UpWith()
 		g.Must(g.Snapshot())
 		g.StopEtcd(fake.Hosts[:3]...)
-		require.Contains(t, g.Refused(g.Operator(), g.Restore(time.Now()), "etcdutl").Hint, "set etcd_version to 3.5.37")
+		require.Contains(t, g.Refused(g.Operator(), g.Restore(time.Now()), "etcdutl").Hint.String(), "set etcd_version to 3.5.37")
 
 		g.Write(fake.InventoryText(3, "", "        etcd_version: 3.5.35\n"+g.Binary("3.5.35")))
 		g.Beside("bin/etcdutl", "3.5.35")

@@ -47,22 +47,22 @@ func (p ForgetHost) Refuses(v view.View) error {
 func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range p.Hosts {
 		if manual := plan.ManualRemovalHint(v, h); manual != "" {
-			return plan.Plan{}, plan.RefusalSpec{
+			return plan.Plan{}, &plan.Refusal{
 				Safeguard: safeguard.InventoryWritable, Host: h,
 				Found: manual,
 				Hint: advice.Say(
 					"edit the inventory yourself; %s changes nothing else", advice.Run(advice.TargetForgetHost)),
-			}.Build()
+			}
 		}
 	}
 	names := p.stillInInventory(v)
 	if len(names) >= len(v.Wanted.Hosts) {
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.EnoughHosts,
 			Found:     fmt.Sprintf("no host would be left in group %s", v.Wanted.Name),
 			Hint: advice.Say("add the hosts of the new cluster to " +
 				v.Inventory.Path + " first"),
-		}.Build()
+		}
 	}
 	var steps []plan.Step
 	for _, h := range names {
@@ -91,19 +91,19 @@ func hostsLost(names []string) plan.Safeguard {
 		for _, h := range names {
 			switch s := view.MemberStateOn(v, h); {
 			case (v.Linear || v.Votes().HasQuorum()) && (s.Listed || !health.ServesOtherHistory(v)):
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   h,
 					Found:  "the cluster has a quorum",
 					Needed: needed,
 					Hint:   advice.Say("remove its member: %s", advice.RemoveMember(h)),
-				}.Build()
+				}
 			case s.Reachable || s.Report.Answers():
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   h,
 					Found:  h + " can be reached",
 					Needed: needed,
 					Hint:   advice.Say("keep it in the inventory: restore gives it a new member"),
-				}.Build()
+				}
 			}
 		}
 		return nil

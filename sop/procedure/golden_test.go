@@ -280,7 +280,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		var r *plan.Refusal
 		switch {
 		case errors.As(err, &r):
-			fake.CheckHint(g.T, plan.HintOf(r))
+			fake.CheckHint(g.T, r.Hint)
 			return refusalText(r)
 		case err != nil:
 			return err.Error() + "\n"
@@ -347,7 +347,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 func refusalText(r *plan.Refusal) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "refused by %s\n", r.Safeguard)
-	for _, line := range [][2]string{{"host", r.Host}, {"found", r.Found}, {"needed", r.Needed}, {"hint", plan.HintOf(r).String()}, {"show", r.Show}, {"risk", r.Risk}} {
+	for _, line := range [][2]string{{"host", r.Host}, {"found", r.Found}, {"needed", r.Needed}, {"hint", r.Hint.String()}, {"show", r.ShowCommand().String()}, {"risk", r.Risk}} {
 		if line[1] != "" {
 			fmt.Fprintf(&b, "  %-7s %s\n", line[0], line[1])
 		}

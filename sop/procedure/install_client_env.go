@@ -22,11 +22,11 @@ func (p InstallClientEnv) String() string { return "clientEnv -install" }
 // Plan implements Procedure.
 func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 	if len(v.LivingVoters()) == 0 {
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.VotersAnswer,
 			Found:     "no voter answers, so there are no endpoints to install",
 			Hint:      statusHint(),
-		}.Build()
+		}
 	}
 	hosts := slices.DeleteFunc(plan.ClientEnvHosts(v), func(h string) bool { return plan.LeavesLoginFiles(v, h) })
 	var steps []plan.Step

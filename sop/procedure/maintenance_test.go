@@ -254,11 +254,11 @@ func TestDisarmAlarm(t *testing.T) {
 		}
 		full(8<<30, 0)
 		r := g.Refusal(g.Operator(), p, "alarm-cause")
-		require.Contains(g.T, r.Hint, "compact")
+		require.Contains(g.T, r.Hint.String(), "compact")
 		require.Empty(g.T, r.Risk, "it cannot be waived")
 		full(1<<30, 7<<30)
 		r = g.Refusal(g.Operator(), p, "alarm-cause")
-		require.Contains(g.T, r.Hint, "defrag")
+		require.Contains(g.T, r.Hint.String(), "defrag")
 		require.Equal(g.T, "! NOSPACE", strings.SplitN(procedure.AlarmsOf(g.Look()).Text(), ",", 2)[0])
 		// Any full backend would raise the alarm again, whichever member raised it first.
 		full(1<<30, 0)
@@ -292,7 +292,7 @@ func TestDisarmCorrupt(t *testing.T) {
 		delete(c.Alarms, 0)
 		c.Alarms[g.IDOn(fake.Hosts[1])] = "CORRUPT"
 		r = g.Refusal(g.Operator(), p, "alarm-cause")
-		require.Contains(g.T, r.Hint, "replaceMember "+fake.Hosts[1])
+		require.Contains(g.T, r.Hint.String(), "replaceMember "+fake.Hosts[1])
 		delete(c.Alarms, g.IDOn(fake.Hosts[1]))
 		c.Alarms[4711] = "CORRUPT"
 		r = g.Refusal(g.Operator(), p, "alarm-cause")
@@ -367,7 +367,7 @@ func TestFullWithOneDead(t *testing.T) {
 		g.Refusal(g.Operator(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, "no-alarm")
 		g.World.Machines[fake.Hosts[2]].PowerOff()
 		time.Sleep(2 * time.Second)
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Defragment{}, "voters-answer").Hint, "removeMember "+fake.Hosts[2])
+		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Defragment{}, "voters-answer").Hint.String(), "removeMember "+fake.Hosts[2])
 		op := g.Operator()
 		op.Runner.Waive = []string{"references-reachable"}
 		_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})

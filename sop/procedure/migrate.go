@@ -79,11 +79,11 @@ func (p Migrate) Refuses(v view.View) error {
 		return nil
 	}
 	hint := advice.Say("to update the endpoint lists: %s; ", advice.ReloadConfig()).Join(listMembersHint())
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.NewHosts,
 		Found:     fmt.Sprintf("the voters are on these %d hosts already", len(voters)),
 		Hint:      hint,
-	}.Build()
+	}
 }
 
 // Plan implements Procedure. Its stages are those of a Relocation.
@@ -125,15 +125,15 @@ func (p Migrate) relocation(v view.View) Relocation {
 // checkHostList refuses hosts that are invalid or misspelled. The hint says which hosts to list.
 func checkHostList(v view.View, hosts []string, hint string) error {
 	if err := validateTargets(hosts); err != nil {
-		return plan.RefusalSpec{Safeguard: safeguard.ValidHosts, Found: err.Error(), Hint: advice.Say(hint)}.Build()
+		return &plan.Refusal{Safeguard: safeguard.ValidHosts, Found: err.Error(), Hint: advice.Say(hint)}
 	}
 	for _, h := range hosts {
 		if err := view.CheckHostSpelling(v, h); err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Safeguard: safeguard.ValidHosts, Host: h,
 				Found: err.Error(),
 				Hint:  advice.Say("write the hosts exactly as in the inventory"),
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -177,11 +177,11 @@ func (p Migrate) checkOldHostsInInventory(v view.View, r Relocation) error {
 		if slices.Contains(r.unwantedLearners, h) {
 			hint = advice.Say("remove the learner first: %s", advice.RemoveMember(h))
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.InventoryAgrees, Host: h,
 			Found: "the member on this host would be removed, but the host is not in the inventory",
 			Hint:  hint,
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -200,11 +200,11 @@ func (p Migrate) checkEnoughHosts(v view.View) error {
 	if voters < len(v.Voters()) {
 		found += fmt.Sprintf(", which had %d before its latest additions", voters)
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.EnoughHosts,
 		Found:     found,
 		Hint:      hint,
-	}.Build()
+	}
 }
 
 // originalVoters counts the voters without those that an interrupted run is known to have added, up to

@@ -51,11 +51,11 @@ func (r Relocation) toleratesFailure() plan.Safeguard {
 		if r.targetTolerance() >= min(1, v.Votes().Spare()) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "a cluster of " + textfmt.Pluralize(len(r.Targets), "voter") + " tolerates no failure",
 			Needed: "a cluster that still tolerates one failure",
 			Hint:   advice.Say("give one more host, or add -waive=spare"),
-		}.Build()
+		}
 	}))
 }
 
@@ -80,8 +80,8 @@ func (r Relocation) keepsTolerance(id uint64) plan.Safeguard {
 func (r Relocation) stillDead(id uint64) plan.Safeguard {
 	return rewordRefusal(r.keepsTolerance(id), func(_ view.View, refusal *plan.Refusal) {
 		refusal.Found = "the member answers again; " + refusal.Found
-		plan.SetHint(refusal, advice.Say("run the same command again: "+
-			"an available member is removed only after the new one is promoted"))
+		refusal.Hint = advice.Say("run the same command again: " +
+			"an available member is removed only after the new one is promoted")
 	})
 }
 
@@ -116,7 +116,7 @@ func unreachableForPeers(name string) plan.Safeguard {
 // Patroni knows the new members, and vip-manager is restarted if none of its endpoints would
 // remain.
 func (r Relocation) noClientLeftBehind(m view.Member, name string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name:    safeguard.StaleClients,
 		Passing: r.clientTimeout,
 		Also:    slices.Concat(r.Leaving, r.Targets),
@@ -133,7 +133,7 @@ func (r Relocation) noClientLeftBehind(m view.Member, name string) plan.Safeguar
 			}
 			return step.StrandedClientsRefusal(name, found)
 		},
-	}.Build())
+	})
 }
 
 // checkClientsListed returns an error unless the View has the client connections of a member.
@@ -141,20 +141,20 @@ func checkClientsListed(v view.View, m view.Member, name string) error {
 	const needed = "a list of the member's client connections"
 	switch _, err := view.HostFacts(v, name); {
 	case err != nil && !v.Alive(m):
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:      name,
 			Found:     "the member is down, so its clients cannot be listed: " + err.Error(),
 			Needed:    needed,
 			Hint:      advice.Say("run the same command again: a member that is down is removed first"),
 			Permanent: true,
-		}.Build()
+		}
 	case err != nil:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  "the member's clients cannot be listed: " + err.Error(),
 			Needed: needed,
 			Hint:   advice.Say("make the host reachable, or accept that its clients may lose access: -waive=stale-clients"),
-		}.Build()
+		}
 	case len(v.HostOrZero(name).LastQuestion.Callers) == 0:
 		return fmt.Errorf("the client connections of %s have not been listed yet", name)
 	}

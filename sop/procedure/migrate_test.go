@@ -321,7 +321,7 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 			op.Runner.Waive = []string{"voters-answer"}
 			r := g.Refusal(op, fake.To(4, 5, 6), "inventory-agrees")
 			require.Contains(g.T, r.Found, "etcd_peer_port is 2380 in the inventory, and 12380 on")
-			require.Contains(g.T, r.Hint, "reloadConfig -settings -restart")
+			require.Contains(g.T, r.Hint.String(), "reloadConfig -settings -restart")
 		})
 	}
 }
@@ -457,7 +457,7 @@ func TestMigrateOneThatIsOutOfReach(t *testing.T) {
 			for _, p := range []plan.Procedure{fake.To(4, 5, 6), fake.Replace(3, 4)} {
 				r := g.Refusal(g.Reaching(fake.Hosts[0], fake.Hosts[1]), p, "silent-members")
 				require.Equal(g.T, fake.Hosts[2], r.Host)
-				require.Contains(g.T, r.Hint, "-tunnel")
+				require.Contains(g.T, r.Hint.String(), "-tunnel")
 				require.Contains(g.T, r.Risk, "still serves other clients")
 			}
 		})
@@ -475,7 +475,7 @@ func TestMigrateFromOneThatCannotBeLookedAt(t *testing.T) {
 		op.Runner.Waive = []string{"references-reachable"}
 		r := g.Refusal(op, fake.To(4, 5, 6), "stale-clients")
 		require.Equal(g.T, fake.Hosts[2], r.Host)
-		require.Contains(g.T, r.Hint, "-waive=stale-clients")
+		require.Contains(g.T, r.Hint.String(), "-waive=stale-clients")
 		op = g.Operator()
 		op.Runner.Waive = []string{"references-reachable", "stale-clients:" + fake.Hosts[2]}
 		_, err := op.Do(fake.To(4, 5, 6))
@@ -514,7 +514,7 @@ func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
 			gone := slices.DeleteFunc(slices.Clone(fake.Hosts[:3]), func(h string) bool { return slices.Contains(voterHosts(g), h) })
 			require.Len(g.T, gone, 1)
 			r := g.Refusal(g.Operator(), procedure.AddMember{Host: gone[0]}, "blank-host")
-			require.Contains(g.T, r.Hint, "removeMember "+gone[0])
+			require.Contains(g.T, r.Hint.String(), "removeMember "+gone[0])
 			p := procedure.Migrate{Hosts: []string{gone[0], fake.Hosts[4], fake.Hosts[5]}, Stamp: fake.StampNow(), Patient: true}
 			op := g.Operator()
 			if elsewhere {
@@ -540,7 +540,7 @@ func TestMigrateToEnough(t *testing.T) {
 	fake.InFakeTime(t, 5, func(g *fake.Rig) {
 		g.UpWith()
 		r := g.Refusal(g.Operator(), fake.To(1, 2), "enough-hosts")
-		require.Contains(g.T, r.Hint, "at least 3 hosts")
+		require.Contains(g.T, r.Hint.String(), "at least 3 hosts")
 	})
 	fake.InFakeTime(t, 1, func(g *fake.Rig) { // members added today, but by completed runs
 		g.UpWith()
@@ -657,7 +657,7 @@ func TestMigrateByAnInventoryOfTheNextHosts(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Write("all: {children: {etcd: {hosts: {" + fake.Hosts[3] + ": {etcd_seq: 4}, " + fake.Hosts[4] + ": {etcd_seq: 5}, " + fake.Hosts[5] + ": {etcd_seq: 6}}, vars: {etcd_cluster: etcd}}}}\n")
-		require.Contains(g.T, g.Refusal(g.Operator(), fake.To(4, 5, 6), "quorum").Hint, "add the hosts of its current members")
+		require.Contains(g.T, g.Refusal(g.Operator(), fake.To(4, 5, 6), "quorum").Hint.String(), "add the hosts of its current members")
 		require.NotEmpty(g.T, g.Refusal(g.Operator(), g.Create(), "moved-away").Risk)
 	})
 }
@@ -716,7 +716,7 @@ func TestMigrateFromOneThatDiesMidway(t *testing.T) {
 		_, err := op.Do(fake.To(4, 5, 6))
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
-		require.Contains(g.T, r.Hint, "run the same command again")
+		require.Contains(g.T, r.Hint.String(), "run the same command again")
 		require.Less(g.T, time.Since(began), 5*time.Minute)
 		op = g.Operator()
 		_, err = op.Do(fake.To(4, 5, 6))

@@ -57,21 +57,21 @@ func (p MoveLeadership) Plan(v view.View) (plan.Plan, error) {
 func (p MoveLeadership) checkPossible(v view.View) error {
 	switch {
 	case len(v.Voters()) < 2:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Heir,
 			Found:     "the cluster has only one voter, so no other member can become the leader",
 			Hint:      advice.Say("add a member first: %s", advice.AddMember("HOST")),
-		}.Build()
+		}
 	case p.To != "":
 		return p.checkTargetIsVoter(v)
 	case p.From == "":
 		// An election was in progress. Its winner may be the member that the user wants to
 		// move the leadership away from.
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Heir,
 			Found:     "the cluster had no leader when it was checked",
 			Hint:      advice.Say("run the same command again, or choose the new leader: -to=HOST"),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -83,18 +83,18 @@ func (p MoveLeadership) checkTargetIsVoter(v view.View) error {
 	}
 	m, listed := v.At(p.To)
 	if !listed {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownHost, Host: p.To,
 			Found: fmt.Sprintf("no member is on %s", p.To),
 			Hint:  listMembersHint(),
-		}.Build()
+		}
 	}
 	if m.Learner {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Heir, Host: p.To,
 			Found: fmt.Sprintf("member %s is a learner, and a learner cannot become the leader", view.ID(m.ID)),
 			Hint:  advice.Say("promote it first: %s", advice.AddMember(p.To)),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -116,22 +116,22 @@ func (p MoveLeadership) targetReady(from string) plan.Safeguard {
 		m, _ := v.At(p.To)
 		if !v.Alive(m) {
 			problem := textfmt.FirstLine(v.LookOf(m.ID).Problem)
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:      p.To,
 				Found:     fmt.Sprintf("voter %s does not answer: %s", view.ID(m.ID), problem),
 				Needed:    "an available voter",
 				Hint:      advice.Say("bring the member back, or choose another one with -to=HOST"),
 				Permanent: true,
-			}.Build()
+			}
 		}
 		if plan.IsPartitionedFromQuorum(v, p.To) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:      p.To,
 				Found:     "this voter is not connected to a quorum",
 				Needed:    "a voter that reaches a quorum",
 				Hint:      advice.Say("to check the links: %s", advice.Status()),
 				Permanent: true,
-			}.Build()
+			}
 		}
 		return checkLag(v, m)
 	}

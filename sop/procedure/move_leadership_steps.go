@@ -37,7 +37,7 @@ func transferIfLeader(h string, done plan.Condition, needs ...plan.Safeguard) pl
 
 // hasTransferee checks that another voter can become the leader.
 func hasTransferee(from string, among ...string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.Heir,
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {
@@ -54,7 +54,7 @@ func hasTransferee(from string, among ...string) plan.Safeguard {
 			return fmt.Errorf("no other available voter%s is within %d entries of the leader%s",
 				where, plan.MaxLag, linked)
 		},
-	}.Build()
+	}
 }
 
 // leaderIsOn holds when all live voters agree that the leader is on one of these hosts.

@@ -17,11 +17,11 @@ import (
 // at once.
 
 func refuseEmptyGroup(v view.View) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.InventorySound,
 		Found:     fmt.Sprintf("group %s has no hosts", v.Wanted.Name),
 		Hint:      advice.Say("add hosts to that group in the inventory"),
-	}.Build()
+	}
 }
 
 func newCertSafeguards(v view.View) []plan.Safeguard {

@@ -19,7 +19,7 @@ func TestHostBehindNATIsRefused(t *testing.T) {
 		first.PrivateAddress, second.PrivateAddress = private, private
 		r := g.Refusal(g.Operator(), g.Create(), safeguard.OwnAddress)
 		require.Contains(g.T, r.Found, "the host has "+private)
-		require.Contains(g.T, r.Hint, "ansible_host: "+first.Name)
+		require.Contains(g.T, r.Hint.String(), "ansible_host: "+first.Name)
 
 		first.PrivateAddress = ""
 		g.UpWith()

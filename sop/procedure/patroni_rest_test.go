@@ -42,7 +42,7 @@ func TestRestoreNeedsOnlyTheAPIOfTheComingPrimary(t *testing.T) {
 		requireClientCerts(g, primary)
 		refusal := g.Refusal(g.Operator(), g.Restore(time.Now()), safeguard.PatroniAPI)
 		require.Equal(t, primary, refusal.Host)
-		require.Contains(t, refusal.Hint, "ctl.keyfile_password")
+		require.Contains(t, refusal.Hint.String(), "ctl.keyfile_password")
 	})
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := loseEtcdAfterSwitchover(g)

@@ -91,12 +91,12 @@ func (p PausePatroni) scopes(v view.View) (named []recovery.Scope, err error) {
 	if len(named) > 0 {
 		return named, nil
 	}
-	return nil, plan.RefusalSpec{
+	return nil, &plan.Refusal{
 		Safeguard: safeguard.PatroniPaused,
 		Found:     fmt.Sprintf("no Patroni cluster %q was found; found: %s", p.Scope, textfmt.OrNone(strings.Join(known, ", "))),
 		Needed:    "the scope of a Patroni that uses the v3 API of this etcd",
 		Hint:      advice.Say("check the name; without a quorum, a dry run needs -sudo to find it"),
-	}.Build()
+	}
 }
 
 // failForSilentRivals returns a step that fails, if a silent host makes the scope unsafe. It is no safeguard of the

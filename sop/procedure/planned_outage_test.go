@@ -286,7 +286,7 @@ func TestCreateClusterReplacesAStoppedClusterOnlyWithClean(t *testing.T) {
 		g.UpWith()
 		g.Must(stopCluster)
 		create := g.Create()
-		require.Contains(g.T, g.Refusal(g.Operator(), create, safeguard.EtcdClean).Hint, "startCluster")
+		require.Contains(g.T, g.Refusal(g.Operator(), create, safeguard.EtcdClean).Hint.String(), "startCluster")
 		create.Clean = new(true)
 		g.Must(create)
 	})
@@ -494,7 +494,7 @@ func TestStartClusterWithoutAStop(t *testing.T) {
 		}
 		g.UpWith()
 		g.NothingToDo(startCluster)
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.StopMember{Hosts: fake.Hosts[:2]}, safeguard.Votes).Hint, "stopCluster")
+		require.Contains(g.T, g.Refusal(g.Operator(), procedure.StopMember{Hosts: fake.Hosts[:2]}, safeguard.Votes).Hint.String(), "stopCluster")
 
 		g.LoseQuorum()
 		g.KillAtNth(g.Restore(time.Now()), "send the snapshot", 2)

@@ -56,8 +56,8 @@ func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
 // maySaveSnapshot is guard.CredentialsValid, with a hint for users who have lost the password.
 func maySaveSnapshot() plan.Safeguard {
 	return rewordRefusal(guard.CredentialsValid(), func(v view.View, r *plan.Refusal) {
-		plan.SetHint(r, plan.HintOf(r).Add("; if the password is lost, stop etcd on every host with %s "+
-			"and run the same command again, which then saves no snapshot", show.Systemctl(v, view.AnyHost, "stop")))
+		r.Hint = r.Hint.Add("; if the password is lost, stop etcd on every host with %s "+
+			"and run the same command again, which then saves no snapshot", show.Systemctl(v, view.AnyHost, "stop"))
 	})
 }
 

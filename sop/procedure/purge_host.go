@@ -64,11 +64,11 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 func checkHasNoMember(v view.View, h string) error {
 	if m, listed := v.At(h); listed {
 		hint := advice.Say("remove the member first: %s", advice.RemoveMember(h))
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.NoMember, Host: h,
 			Found: fmt.Sprintf("the host runs member %s of cluster %s", view.ID(m.ID), view.ID(v.ClusterID())),
 			Hint:  hint,
-		}.Build()
+		}
 	}
 	if err := firstRefusal(v, guard.NoMemberOnHost(h)); err != nil {
 		return err
@@ -77,11 +77,11 @@ func checkHasNoMember(v view.View, h string) error {
 	isForeign := v.Exists() && l.ClusterID != v.ClusterID()
 	mayHavePeers := !v.Linear && len(l.Members) > 1
 	if l.Answers() && (isForeign || mayHavePeers) {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.NoMember, Host: h,
 			Found: fmt.Sprintf("member %s of cluster %s answers on this host", view.ID(l.MemberID), view.ID(l.ClusterID)),
 			Hint:  advice.Say("remove the member from its own cluster first"),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (p PurgeHost) consent(v view.View) *plan.Consent {
 // from this cluster. An etcd without a usable response may be a member of another cluster,
 // with a different CA.
 func noForeignEtcd(name string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.NoMember,
 		Show: show.OnHost("systemctl status %s; ss -ltnp", show.Unit()),
 		Holds: guard.OnHost(name, func(v view.View, facts host.Facts) error {
@@ -129,16 +129,16 @@ func noForeignEtcd(name string) plan.Safeguard {
 			if v.Linear && hasClusterData(v, name) && !view.RunsUnknownEtcd(v, name) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("etcd is running on this host and may be a member of another cluster (its "+
 					"WAL has cluster ID %s)", view.ID(who.Cluster)),
 				Needed: "a host on which etcd is not running",
 				Hint: advice.Say("if you are sure that it is not needed, stop it on that host first: %s",
 					show.Systemctl(v, name, "stop")),
-			}.Build()
+			}
 		}),
-	}.Build()
+	}
 }
 
 // provenNotMember checks that a host has no member when no member responds to confirm that. It
@@ -154,27 +154,27 @@ func provenNotMember(name string) plan.Safeguard {
 			if _, others := guard.AbsentPeers(v); len(v.Wanted.Hosts) == 1 && len(others) == 0 {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: "the host is in the inventory, and no member answers to confirm that it has been " +
 					"removed",
 				Needed: needed,
 				Hint: advice.FirstOf(restartHint(v),
 					advice.Say("to delete the whole cluster: %s", advice.Run(advice.TargetPurgeCluster))),
-			}.Build()
+			}
 		}
 		hv, _ := v.Host(name)
 		who, err := view.Identify(view.WALHead(hv.Facts, v.Spec(name)))
 		ownIDs := append(view.PresentClusters(v), v.Admin.ClusterID)
 		if err == nil && slices.Contains(ownIDs, who.Cluster) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("the host has the data of member %s of this inventory's cluster %s, "+
 					"and no member answers to confirm that it has been removed", view.ID(who.Member),
 					view.ID(who.Cluster)),
 				Needed: needed,
 				Hint:   advice.Say("start etcd on the cluster's hosts, then run the same command again"),
-			}.Build()
+			}
 		}
 		return nil
 	}))

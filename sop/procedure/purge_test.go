@@ -94,7 +94,7 @@ func TestPurgeHostByAnotherName(t *testing.T) {
 				g.World.Machines[h].Kill()
 			}
 			r := g.Refusal(operatorKnowing(g, "node-2", fake.Hosts[1]), procedure.PurgeHost{Host: "node-2"}, "no-member")
-			require.Contains(t, r.Hint, c.hint)
+			require.Contains(t, r.Hint.String(), c.hint)
 		})
 	}
 }

@@ -18,27 +18,27 @@ func refuseNoClusterToJoin(v view.View) error {
 }
 
 func refuseInvalidHost(h string, why error) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.ValidHost, Host: h,
 		Found: why.Error(),
 		Hint:  advice.Say("write the host exactly as in the inventory"),
-	}.Build()
+	}
 }
 
 func refuseUnknownHost(h string, hint advice.Text) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.KnownHost, Host: h,
 		Found: fmt.Sprintf("%s is not in the inventory and is not a member", h),
 		Hint:  hint,
-	}.Build()
+	}
 }
 
 func refuseExistingVoter(h string, m view.Member, hint advice.Text) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.NoMemberYet, Host: h,
 		Found: fmt.Sprintf("the host is already a voter, member %s", view.ID(m.ID)),
 		Hint:  hint,
-	}.Build()
+	}
 }
 
 // checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
@@ -50,22 +50,22 @@ func checkHosts(v view.View, names []string) error {
 			if slices.Contains(health.HostsToAdd(v), h) {
 				hint = "the cluster knows that host, so add " + h + " to the inventory"
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Safeguard: safeguard.KnownHost,
 				Found:     fmt.Sprintf("%q is not in group %s of the inventory", h, v.Wanted.Name),
 				Hint:      advice.Say(hint),
-			}.Build()
+			}
 		}
 		if slices.Contains(names[:i], h) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Safeguard: safeguard.ValidHosts, Host: h,
 				Found: fmt.Sprintf("%s is given twice", h),
 				Hint:  advice.Say(hint),
-			}.Build()
+			}
 		}
 	}
 	if len(names) == 0 {
-		return plan.RefusalSpec{Safeguard: safeguard.ValidHosts, Found: "no host is given", Hint: advice.Say(hint)}.Build()
+		return &plan.Refusal{Safeguard: safeguard.ValidHosts, Found: "no host is given", Hint: advice.Say(hint)}
 	}
 	return nil
 }

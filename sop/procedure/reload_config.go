@@ -138,11 +138,11 @@ func (p ReloadConfig) checkOnly(v view.View) error {
 	for _, word := range p.Only {
 		if !slices.Contains(kinds, word) && !slices.Contains(plan.EndpointListHosts(v), word) {
 			hint := "give hosts, or any of these files: " + strings.Join(kinds, ", ")
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Safeguard: safeguard.KnownReference,
 				Found:     fmt.Sprintf("-only=%s is neither a host that has an endpoint list nor the name of such a file", word),
 				Hint:      advice.Say(hint),
-			}.Build()
+			}
 		}
 	}
 	return nil

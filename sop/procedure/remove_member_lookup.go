@@ -125,11 +125,11 @@ func refuseAmbiguousHost(v view.View, name string) error {
 	others := slices.DeleteFunc(misaddressedMembers(v, name), func(o view.Member) bool { return o.ID == m.ID })
 	if (listed && len(others) > 0) || len(others) > 1 {
 		hint := advice.Say("remove the member with the wrong URL by its ID: ").Join(removeCommands(v, others))
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownHost, Host: name,
 			Found: fmt.Sprintf("more than one member has a peer URL on %s: %s", name, guard.DescribeMembers(membersOn(v, name))),
 			Hint:  hint,
-		}.Build()
+		}
 	}
 	if listed {
 		return nil
@@ -138,11 +138,11 @@ func refuseAmbiguousHost(v view.View, name string) error {
 	if !hasResident && len(others) == 1 {
 		hint := advice.Say("correct etcd_scheme or etcd_peer_port in the inventory, or remove the member by its ID: ").
 			Join(removeCommands(v, others))
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownHost, Host: name,
 			Found: fmt.Sprintf("no member has the peer URL %s, but there is %s", v.PeerURL(name), guard.DescribeMembers(others)),
 			Hint:  hint,
-		}.Build()
+		}
 	}
 	if _, wasRemoved := v.Admin.Removed[name]; wasRemoved && step.HasLeftovers(v, name) {
 		return nil
@@ -157,12 +157,12 @@ func refuseMistypedPeerURL(v view.View, name string) error {
 		return nil
 	}
 	hint := advice.Say("if that peer URL is mistyped, remove the member by its ID: ").Join(removeCommands(v, strays))
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.KnownHost, Host: name,
 		Found: fmt.Sprintf("no member has the peer URL %s; these members match no host in the inventory: %s",
 			v.PeerURL(name), guard.DescribeMembers(strays)),
 		Hint: hint,
-	}.Build()
+	}
 }
 
 func removeCommands(v view.View, members []view.Member) advice.Text {

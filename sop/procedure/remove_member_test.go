@@ -122,7 +122,7 @@ func TestRemoveByAnotherName(t *testing.T) {
 			}
 			for _, p := range []plan.Procedure{procedure.RemoveMember{Host: "node-5", Stamp: fake.StampNow()}, procedure.ReplaceMember{Old: "node-5", New: fake.Hosts[5], Stamp: fake.StampNow()}} {
 				r := g.Refusal(operatorKnowing(g, "node-5", fake.Hosts[4]), p, "no-member")
-				require.Contains(t, r.Hint, "removeMember "+fake.Hosts[4])
+				require.Contains(t, r.Hint.String(), "removeMember "+fake.Hosts[4])
 			}
 		})
 	}
@@ -244,7 +244,7 @@ func TestRemoveCorruptMemberNeedsProof(t *testing.T) {
 				for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}, fake.Replace(2, 4)} {
 					r := g.Refusal(g.Operator(), p, "no-alarm")
 					require.Contains(g.T, r.Found, c.found)
-					require.Contains(g.T, r.Hint, c.hint)
+					require.Contains(g.T, r.Hint.String(), c.hint)
 				}
 			})
 		})
@@ -284,7 +284,7 @@ func TestRemoveDeadBesideALearner(t *testing.T) {
 		g.Refusal(g.Operator(), remove, "nothing-pending")
 		g.World.Machines[fake.Hosts[1]].Kill()
 		time.Sleep(6 * time.Second)
-		require.Contains(g.T, g.Refusal(g.Operator(), add, "votes").Hint, remove.String())
+		require.Contains(g.T, g.Refusal(g.Operator(), add, "votes").Hint.String(), remove.String())
 		g.KillAt(remove, "disable the unit")
 		g.Must(remove)
 		gone(g, fake.Hosts[1])

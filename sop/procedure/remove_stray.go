@@ -36,21 +36,21 @@ func (p removeStray) Refuses(v view.View) error {
 	}
 	matches := MembersMatching(v, p.argument)
 	if len(matches) <= 1 {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownHost,
 			Found:     fmt.Sprintf("no member has the ID or peer URL %s", p.argument),
 			Hint:      listMembersHint(),
-		}.Build()
+		}
 	}
 	var commands []advice.Text
 	for _, m := range matches {
 		commands = append(commands, advice.Say("%s", advice.RemoveMember(view.ID(m.ID))))
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.KnownHost,
 		Found:     fmt.Sprintf("%s is ambiguous: %s", p.argument, guard.DescribeMembers(matches)),
 		Hint:      advice.Say("name one of them by its ID: ").Join(advice.JoinTexts(commands, ", or: ")),
-	}.Build()
+	}
 }
 
 // Plan implements Procedure.
@@ -149,10 +149,10 @@ func stillJoining(id uint64) plan.Safeguard {
 		if m, listed := v.ByID(id); !listed || m.IsJoining() {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "member " + view.ID(id) + " has become a running voter",
 			Needed: "a learner or an unstarted member",
 			Hint:   advice.Say("run the same command again"),
-		}.Build()
+		}
 	})
 }

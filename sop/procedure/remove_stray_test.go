@@ -64,7 +64,7 @@ func TestRemoveMistypedMemberByHost(t *testing.T) {
 				if learner {
 					g.Write(fake.InventoryText(4, "", ""))
 				}
-				require.Contains(t, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "nothing-pending").Hint, "removeMember "+view.ID(strayID))
+				require.Contains(t, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "nothing-pending").Hint.String(), "removeMember "+view.ID(strayID))
 				g.Must(removal(g, fake.Hosts[3]))
 				require.Equal(t, fake.VotersText(1, 2, 3), g.Roles())
 				require.NotContains(t, g.Read(), fake.Hosts[3])
@@ -90,7 +90,7 @@ func TestRemoveStrayByID(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.UpWith()
 				announces(g, strayID, c.url, c.learner)
-				require.Contains(t, g.Refusal(g.Operator(), removal(g, c.byHost), "known-host").Hint, "removeMember "+view.ID(strayID))
+				require.Contains(t, g.Refusal(g.Operator(), removal(g, c.byHost), "known-host").Hint.String(), "removeMember "+view.ID(strayID))
 				removesStray(g, c.word)
 				require.Equal(t, fake.VotersText(1, 2, 3), g.Roles())
 				g.NothingToDo(removal(g, view.ID(strayID)))
@@ -158,7 +158,7 @@ func TestRemoveRefusesAnUnclearWord(t *testing.T) {
 		r := g.Refusal(g.Operator(), removal(g, "etcd-5"), "known-host")
 		require.Contains(t, r.Found, "ambiguous")
 		for _, h := range fake.Hosts[3:5] {
-			require.Contains(t, r.Hint, "removeMember "+view.ID(g.IDOn(h)))
+			require.Contains(t, r.Hint.String(), "removeMember "+view.ID(g.IDOn(h)))
 		}
 	})
 }

@@ -89,14 +89,14 @@ func noAlarmUnlessProved(name string, known []view.Alarm) plan.Safeguard {
 			return err
 		}
 		found, hint := DescribeHashes(v, name)
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:  name,
 			Found: strings.TrimSpace(r.Found) + "; " + found,
 			Needed: "proof that this is the corrupt member: " +
 				"a majority of voters with the same hash, and this member with a different one",
 			Hint: hint,
 			Show: show.Shell("etcdctl endpoint hashkv --cluster --rev=%s", show.Compacted()).On(v, name),
-		}.Build()
+		}
 	}
 	return s
 }

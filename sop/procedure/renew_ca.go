@@ -29,13 +29,13 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 		return plan.OnlyWarning(v, advice.NewNote("the CA has not expired").
 			Advise("; to replace it without an outage: %s", advice.RotateCA(view.Trust))), nil
 	case !CARenewable(v):
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.CAKey,
 			Found: "the CA is not self-signed, " +
 				"or its key is not in files/pki",
 			Hint: advice.Say("have its issuer renew it, " +
 				"and put the result in files/pki/ca/ca.crt"),
-		}.Build()
+		}
 	}
 	renewed := func(v view.View) error {
 		if health.CAExpired(v) {

@@ -27,11 +27,11 @@ func checkPeersCanMeet(v view.View) error {
 	if !health.TooManyMoved(v) || v.ClusterSize() == 1 {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Found:  "too many hosts have new addresses: " + view.DescribeAddressChanges(view.FoundAddressChanges(v)),
 		Needed: "a quorum at its old addresses, because only a quorum can update a peer URL",
 		Hint:   advice.Say("for the commands that rebuild the cluster with its data: %s", advice.StatusAsRoot()),
-	}.Build()
+	}
 }
 
 // updatesPeerURLLater reports whether the member on a host has to start before its peer URL can be updated.

@@ -38,11 +38,11 @@ func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 	case len(edit.Values) == 0:
 		return nil, nil
 	case err != nil:
-		return nil, plan.RefusalSpec{
+		return nil, &plan.Refusal{
 			Safeguard: safeguard.OwnReferences, Host: s.Host,
 			Found: plan.DescribeFound(err),
 			Hint:  advice.Say("correct the URLs by hand"),
-		}.Build()
+		}
 	}
 	write := step.EditSettings(v, edit, "correct "+strings.Join(edit.Values.Names(), ", "))[0]
 	write.ID = plan.StepWriteConfig
@@ -110,19 +110,19 @@ func replaceConfig(v view.View, h, problem string) ([]plan.Step, error) {
 	l := v.LayoutOn(h)
 	if ignored := health.IgnoredConfig(v, h); ignored != "" {
 		hint := "correct that path in " + l.Unit + " on " + h + ", then run the same command again"
-		return nil, plan.RefusalSpec{
+		return nil, &plan.Refusal{
 			Safeguard: safeguard.SettingsReadable, Host: h,
 			Found: fmt.Sprintf("%s, and the member's configuration is in %s", problem, ignored),
 			Hint:  advice.Say(hint),
-		}.Build()
+		}
 	}
 	if !v.Exists() {
 		hint := "copy " + l.Conf + " from a backup or another member, and correct its name and URLs"
-		return nil, plan.RefusalSpec{
+		return nil, &plan.Refusal{
 			Safeguard: safeguard.Quorum, Host: h,
 			Found: fmt.Sprintf("%s, and the settings cannot be copied because no member answers", problem),
 			Hint:  advice.Say(hint),
-		}.Build()
+		}
 	}
 	conf, joining := joinConf(v, h), plan.JoiningSettings(v, h)
 	write := writeConf(v, h, conf, guard.FileInstalled(conf))

@@ -66,12 +66,12 @@ func repairConflicts(v view.View, h string) ([]plan.Step, error) {
 	for _, name := range []string{"data-dir", "wal-dir", "name"} { // they decide which data etcd starts with
 		if variable := in.Next.Conflicts[name]; variable != "" && variable != in.Next.Values[name] {
 			hint := "on " + h + ", remove the one that the member has not run with, then run the same command again"
-			return nil, plan.RefusalSpec{
+			return nil, &plan.Refusal{
 				Safeguard: safeguard.SettingsReadable, Host: h,
 				Found: fmt.Sprintf("--%s is %s, and %s is %s",
 					name, in.Next.Values[name], settings.Lookup(name).Variable(), variable),
 				Hint: advice.Say(hint),
-			}.Build()
+			}
 		}
 	}
 	u := facts.Units[in.Unit]
@@ -113,21 +113,21 @@ func refuseUnknownFlag(v view.View, h, file, flag, replacement string) error {
 		file = "the command line of " + v.LayoutOn(h).Unit
 	}
 	hint := fmt.Sprintf("in %s on %s, %s; then run the same command again", file, h, edit)
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.SettingsReadable, Host: h,
 		Found: fmt.Sprintf("etcd %s does not have the flag --%s", v.HostOrZero(h).Facts.Etcd.Version, flag),
 		Hint:  advice.Say(hint),
-	}.Build()
+	}
 }
 
 func refuseV2API(h, file, installed string) error {
 	hint := fmt.Sprintf("on %s, install the former version of etcd again; or, if no client uses "+
 		"the v2 API, remove --enable-v2 in %s. Then run the same command again", h, file)
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.SettingsReadable, Host: h,
 		Found: fmt.Sprintf("etcd %s has no v2 API, and starting it would begin an upgrade of the cluster", installed),
 		Hint:  advice.Say(hint),
-	}.Build()
+	}
 }
 
 // fileWithFlag returns the last of a unit's files that has a flag; "" if it finds none.

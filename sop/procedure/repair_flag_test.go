@@ -40,7 +40,7 @@ func TestRepairOfAFlagThatEtcdDoesNotHave(t *testing.T) {
 				if edit != "" {
 					r := g.Refused(g.Operator(), repair, "settings-readable")
 					require.False(t, r.Changed)
-					require.Contains(t, r.Hint, "in "+config.UnitPath+" on "+m.Name+", "+edit)
+					require.Contains(t, r.Hint.String(), "in "+config.UnitPath+" on "+m.Name+", "+edit)
 					g.PutFile(m.Name, config.UnitPath, unit)
 				}
 				g.Must(repair)

@@ -177,21 +177,21 @@ func peerURLMayChange(name string) plan.Safeguard {
 	return plan.Check(safeguard.PeerURL, func(v view.View) error {
 		switch s := view.MemberStateOn(v, name); {
 		case s.Member.Learner: // before 3.6.12 an update makes it a voter
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "the member is a learner",
 				Needed: "a voter",
 				Hint:   advice.Say("remove the learner and add the host again"),
-			}.Build()
+			}
 		case health.InventoryURLMismatch(v) != "":
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: "no member has the peer URL that the inventory gives it; this one has " +
 					strings.Join(s.Member.PeerURLs, ","),
 				Needed: "an inventory that describes the cluster",
 				Hint: advice.Say("correct the host's name, etcd_peer_port or etcd_scheme in " +
 					view.FilesWithVariables(v, varname.PeerPort, varname.Scheme)),
-			}.Build()
+			}
 		}
 		return guard.CheckLeadersDistinct(v)
 	})
@@ -205,11 +205,11 @@ func repairBinary(v view.View, h string) ([]plan.Step, error) {
 		return nil, nil
 	}
 	if len(sources) == 0 {
-		return nil, plan.RefusalSpec{
+		return nil, &plan.Refusal{
 			Safeguard: safeguard.Installed, Host: h,
 			Found: fmt.Sprintf("%s, and no member on the same platform has the right version to copy", problem),
 			Hint:  advice.Say("install the version that the members run"),
-		}.Build()
+		}
 	}
 	from, binary := sources[0], v.LayoutOn(h).Binary
 	install := plan.CopyProgram{

@@ -103,19 +103,19 @@ func (p ReplaceMember) checkHosts(v view.View) error {
 	if h := p.Old; h == p.New && view.CheckHostName(h) == nil {
 		hint := advice.Say("to rebuild the member on the same host: %s, then %s",
 			advice.RemoveMember(h), advice.AddMember(h))
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.ValidHost, Host: h,
 			Found: fmt.Sprintf("%s cannot replace itself", h),
 			Hint:  hint,
-		}.Build()
+		}
 	}
 	err := cmp.Or(p.validate(), view.CheckHostSpelling(v, p.Old), view.CheckHostSpelling(v, p.New))
 	if err != nil {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.ValidHost,
 			Found:     err.Error(),
 			Hint:      advice.Say("write the hosts exactly as in the inventory"),
-		}.Build()
+		}
 	}
 	return nil
 }

@@ -277,7 +277,7 @@ func TestReplaceRefused(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		require.Contains(g.T, g.Refusal(g.Operator(), fake.Replace(2, 2), "valid-host").Hint, "removeMember "+fake.Hosts[1]+"`, then `addMember "+fake.Hosts[1])
+		require.Contains(g.T, g.Refusal(g.Operator(), fake.Replace(2, 2), "valid-host").Hint.String(), "removeMember "+fake.Hosts[1]+", then addMember "+fake.Hosts[1])
 		g.Refusal(g.Operator(), fake.Replace(5, 4), "known-host")
 		g.Refusal(g.Operator(), fake.Replace(2, 3), "no-member-yet")
 		g.Refusal(g.Operator(), procedure.ReplaceMember{Old: "", New: fake.Hosts[3]}, "valid-host")

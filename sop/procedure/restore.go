@@ -139,14 +139,14 @@ func (p Restore) Unsound() error {
 	if p.Problem == "" {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.SnapshotSound,
 		Found:     p.Problem,
 		Hint:      advice.Say("use another snapshot, or another copy of this one"),
 		Needed: "a complete snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; " +
 			"either may be compressed with gzip",
 		Show: advice.Shell(shell.Sprintf("ls -l %[1]s; etcdutl snapshot status %[1]s", p.File)),
-	}.Build()
+	}
 }
 
 func (p Restore) warnings(v view.View, record view.Restoring, endpoints step.EndpointUpdate) []advice.Note {

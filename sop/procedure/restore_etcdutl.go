@@ -98,22 +98,22 @@ func (d memberData) restorable(name string) plan.Safeguard {
 		case why == nil, u != nil && u.Problem == "":
 			return nil
 		case u != nil:
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "etcdutl next to etcd_binary_from: " + u.Problem,
 				Needed: "an etcdutl binary to install on the host",
 				Hint:   advice.Say("put etcdutl from the same release next to the binary that etcd_binary_from names"),
-			}.Build()
+			}
 		case step.HasEtcdVersion(name)(v) != nil && v.Wanted.BinaryFrom == "":
 			return nil // the package may include it; it is checked again before use
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  why.Error(),
 			Needed: "an etcdutl of the same minor version as etcd",
 			Hint: advice.Say("install the package that contains etcdutl (etcd-client on Debian), " +
 				"or set etcd_binary_from to an etcd binary that has etcdutl next to it"),
-		}.Build()
+		}
 	})
 }
 
@@ -124,19 +124,19 @@ func (d memberData) roomOnAdmin(v view.View, name string) error {
 	}
 	if free := v.Admin.StateFreeBytes; free > 0 && free < need {
 		if d.raisesRaftIndex {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  fmt.Sprintf("the admin host has only %s free to restore the data", textfmt.Bytes(free)),
 				Needed: textfmt.Bytes(need) + " in .etcdrill/",
 				Hint:   advice.Say("free disk space on the admin host"),
-			}.Build()
+			}
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: name,
 			Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to "+
 				"restore its data", textfmt.Bytes(free)),
 			Needed: textfmt.Bytes(need) + " in .etcdrill/",
 			Hint:   advice.Say("free disk space on the admin host, or install etcdutl on the host"),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -144,11 +144,11 @@ func (d memberData) roomOnAdmin(v view.View, name string) error {
 // hasEtcdutl requires an installed etcdutl that matches etcd's version.
 func hasEtcdutl(name string) plan.Safeguard {
 	return plan.Check(safeguard.Etcdutl, guard.OnHost(name, func(v view.View, _ host.Facts) error {
-		return plan.RefusalSpec{
+		return plan.Refusal{
 			Host:   name,
 			Needed: "an etcdutl of the same minor version as etcd",
 			Hint:   advice.Say("install it on the host, then run the same command again"),
-		}.BuildFor(etcdutlFits(name)(v))
+		}.For(etcdutlFits(name)(v))
 	}))
 }
 
@@ -172,11 +172,11 @@ func (p Restore) unpackNotes() []advice.Note {
 
 // hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
 func (p Restore) hasChecksum() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.SnapshotChecksum,
 		Show: show.Shell(shell.Sprintf("etcdutl snapshot status %s", p.File)),
 		Holds: func(view.View) error {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. "+
 					"Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys,
 					p.Snapshot.Revision),
@@ -184,7 +184,7 @@ func (p Restore) hasChecksum() plan.Safeguard {
 				Hint: advice.Say("if a member still has its whole data directory, prefer: %s; "+
 					"to restore this copy: -waive=",
 					advice.Snapshot().With(advice.FlagSurvivors)).Add(safeguard.SnapshotChecksum),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }

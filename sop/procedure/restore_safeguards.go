@@ -70,7 +70,7 @@ func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguar
 
 // sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.SnapshotCluster,
 		Show: show.Shell(shell.Join("cat", p.File+".json")),
 		Holds: func(v view.View) error {
@@ -82,14 +82,14 @@ func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 				if slices.Contains(own, s.ClusterID) {
 					return nil
 				}
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found: fmt.Sprintf("the snapshot belongs to cluster %s, "+
 						"but this inventory's cluster is %s", view.ID(s.ClusterID), joinIDs(own)),
 					Needed: "a snapshot of this cluster",
 					Hint: advice.Say("check that this is the right file and the " +
 						"right inventory; if a restore of this snapshot was started from another admin host: " +
 						"-waive=snapshot-cluster"),
-				}.Build()
+				}
 			}
 			// One of the two cluster IDs is unknown, so compare the snapshot's members
 			// instead.
@@ -103,15 +103,15 @@ func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 					return nil
 				}
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("the members in the snapshot are %s, "+
 					"and none of them is on this inventory's hosts", textfmt.OrNone(strings.Join(s.PeerURLs, ", "))),
 				Needed: "a snapshot of this cluster",
 				Hint: advice.Say("check that this is the right file and the right inventory; " +
 					"to restore onto hosts that are all new: -waive=snapshot-cluster"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 func joinIDs(ids []uint64) string {
@@ -135,14 +135,14 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 			if inInventory(v, l.Host) && serves && isOtherCluster {
 				backUp := show.Shell("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s",
 					show.ClientURL(), show.Word("cluster-"+view.ID(l.ClusterID)+".db"))
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host: l.Host,
 					Found: fmt.Sprintf("another cluster, %s, is running on this host, at revision %d",
 						view.ID(l.ClusterID), l.Revision),
 					Needed: "no running cluster on these hosts",
 					Hint: advice.Say("back up its data if you need it: %s, then stop it on that host: %s",
 						backUp.On(v, l.Host), show.Systemctl(v, l.Host, "stop")),
-				}.Build())
+				})
 			}
 		}
 		if own == made {
@@ -166,13 +166,13 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 					"perhaps from another admin host; if so, "+
 					"finish with: %s", advice.ReloadConfig())
 			}
-			all = append(all, plan.RefusalSpec{
+			all = append(all, &plan.Refusal{
 				Found: fmt.Sprintf("%d of %d voters of cluster %s answer, at revision %d; "+
 					"the snapshot is at revision %d", n.Alive(), n.Voters, view.ID(v.ClusterID()), newest,
 					note.Revision),
 				Needed: needed,
 				Hint:   hint,
-			}.Build())
+			})
 			return all.OrElse(nil)
 		}
 		silent := unresponsiveOldMembers(note, v)
@@ -198,12 +198,12 @@ func (p Restore) oldMembersInInventory(note view.Restoring) plan.Safeguard {
 		if len(names) == 0 {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return plan.Refusal{
 			Found:  "these members of the old cluster are not in the inventory: " + strings.Join(names, ", "),
 			Needed: "an old cluster that cannot come back",
 			Hint: advice.Say("stop etcd on those hosts and mask its unit, or make sure that they never come back; " +
 				"then add -waive=unfenced"),
-		}.BuildForHosts(names).OrElse(nil)
+		}.OnEach(names).OrElse(nil)
 	}))
 }
 
@@ -240,7 +240,7 @@ func (p Restore) unfencedHosts(v view.View, note view.Restoring) []string {
 
 // enoughHosts checks that the reachable hosts form a quorum of the new cluster.
 func enoughHosts() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.Votes,
 		Show: show.AsLogin("true"),
 		Holds: func(v view.View) error {
@@ -248,16 +248,16 @@ func enoughHosts() plan.Safeguard {
 			if up >= view.Quorum(n) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("%d of %d hosts can be reached, and the new cluster needs %d", up, n,
 					view.Quorum(n)),
 				Needed: "a quorum of the new cluster",
 				Hint: advice.Say("remove the lost hosts from the inventory with %s, "+
 					"and add new members once the cluster is running again",
 					advice.Run(advice.TargetForgetHost, "HOSTS")),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 // canLogIn checks that etcdrill can log in to the new cluster. Otherwise it could not verify
@@ -267,7 +267,7 @@ func (p Restore) canLogIn() plan.Safeguard {
 		if p.Denied == "" {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  p.Denied,
 			Needed: "the root credentials from the time of the snapshot",
 			Hint: advice.Say("set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory, "+
@@ -275,13 +275,13 @@ func (p Restore) canLogIn() plan.Safeguard {
 				"that time. "+
 				"If the cluster is still running with a different password, change it first: %s",
 				advice.EtcdctlAsRoot("user", "passwd", "root")),
-		}.Build()
+		}
 	})
 }
 
 // versionsMatch checks that the etcd on the hosts has the snapshot's minor version.
 func versionsMatch(snapshot view.Saved) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.Versions,
 		Show: show.OnHost("%s --version", show.Binary()),
 		Holds: func(v view.View) error {
@@ -297,39 +297,39 @@ func versionsMatch(snapshot view.Saved) plan.Safeguard {
 					is, what = v.Wanted.Version, "etcd_version requires "+v.Wanted.Version
 				}
 				if is != "" && was != "" && view.MinorVersion(is) != view.MinorVersion(was) {
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:   h.Name,
 						Found:  fmt.Sprintf("%s, but the snapshot is from etcd %s", what, was),
 						Needed: "the snapshot's minor version on every host",
 						Hint: advice.Say("install the snapshot's etcd version and set it in etcd_version; " +
 							"upgrade once the cluster is running again"),
-					}.Build())
+					})
 				}
 			}
 			return all.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 // fitsQuota checks that the backend fits in the quota. Otherwise etcd would raise NOSPACE
 // immediately.
 func (p Restore) fitsQuota(note view.Restoring) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.Quota,
 		Show: show.Shell("grep quota %s", show.Inventory()),
 		Holds: func(v view.View) error {
 			quota := plan.QuotaIn(plan.RestoredSettings(note, v, v.Wanted.Hosts[0].Name))
 			if float64(p.Snapshot.Bytes) > 0.8*float64(quota) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found: fmt.Sprintf("the snapshot size is %d bytes, and the quota would be %d",
 						p.Snapshot.Bytes, quota),
 					Needed: "a snapshot of at most 80 % of the quota",
 					Hint:   advice.Say("raise etcd_quota_backend_bytes in the inventory"),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // roomToRestore checks that the host has disk space for the snapshot and for the restored
@@ -350,7 +350,7 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 				return &view.Hidden{Host: name, Path: d}
 			}
 			if free := facts.Dirs[d].FreeBytes; free < room[d] {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("%s are free for %s, and the snapshot size is %s", textfmt.Bytes(free),
 						d, textfmt.Bytes(p.Snapshot.Bytes)),
@@ -359,7 +359,7 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 					Hint: advice.Say(fmt.Sprintf("free disk space on the host: "+
 						"you can delete %s/made-*, but keep %s, which has the data of the old cluster",
 						view.RestoreWorkDir(note, d), host.AsidePath(d, note.Stamp))),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -368,21 +368,21 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 
 // roomForCopy checks that the admin host has space for the copy in which Patroni is paused.
 func (p Restore) roomForCopy() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.Disk,
 		Show: show.Shell("df -h %s", show.StateDir()),
 		Holds: func(v view.View) error {
 			if free := v.Admin.StateFreeBytes; free > 0 && free < p.Snapshot.Bytes {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found: fmt.Sprintf("the admin host has only %s free for a copy of the snapshot",
 						textfmt.Bytes(free)),
 					Needed: textfmt.Bytes(p.Snapshot.Bytes) + " in .etcdrill/",
 					Hint:   advice.Say("free disk space on the admin host"),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build())
+	})
 }
 
 // sameDataForAll checks that no host is left to get data that differs from that of the running members.
@@ -390,14 +390,14 @@ func sameDataForAll(d memberData) plan.Safeguard {
 	return plan.Check(safeguard.Restored, func(v view.View) error {
 		for _, h := range guard.ReachableHostNames(v) {
 			if err := d.existsOn(v, h)(v); err != nil && !plan.IsHiddenError(err) && d.lacksSeed(v) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: h,
 					Found: "this host has missed a restore that an earlier release began, " +
 						"and its data cannot be made again",
 					Needed: "the same data on every member",
 					Hint: advice.Say("remove the member and add it again: %s, then %s",
 						advice.RemoveMember(h), advice.AddMember(h)),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -418,12 +418,12 @@ func dataDirEmptyUnless(name string, spec inventory.Host, done plan.Condition) p
 func isRestored(name string, done plan.Condition) plan.Safeguard {
 	return plan.Check(safeguard.Restored, func(v view.View) error {
 		if err := done(v); err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  err.Error(),
 				Needed: "the restored data; without it, the member would start empty",
 				Hint:   advice.Say("run the same command again"),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -443,9 +443,9 @@ func AllStoppable() plan.Safeguard {
 		if len(names) == 0 {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found: "etcd runs on " + strings.Join(names, ", ") + ", where it cannot be stopped from here",
 			Hint:  advice.Say(health.HiddenPeersHint(v)),
-		}.Build()
+		}
 	})
 }

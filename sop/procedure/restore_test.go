@@ -175,7 +175,7 @@ func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
 		g.Lose(fake.Hosts[1])
 		time.Sleep(6 * time.Second)
 		r := g.Refusal(g.Operator(), g.Restore(began), "living-quorum")
-		require.Contains(t, r.Hint, "removeMember")
+		require.Contains(t, r.Hint.String(), "removeMember")
 
 		g.Lose(fake.Hosts[2])
 		time.Sleep(6 * time.Second)
@@ -676,7 +676,7 @@ func TestSurvivorsThatWereSetAside(t *testing.T) {
 		g.KillAt(g.Restore(time.Now()), "restore the data")
 		require.NoError(t, os.Remove(g.File()))
 		r := g.Refusal(g.Operator(), g.Survivors(time.Now()), "survivors")
-		require.Contains(t, r.Hint, "run the same command again: ssh "+fake.Hosts[0]+" sudo mv ")
+		require.Contains(t, r.Hint.String(), "run the same command again: ssh "+fake.Hosts[0]+" sudo mv ")
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(report.ReportOf(v).Findings, "\n"), "set aside on")

@@ -167,7 +167,7 @@ func (c memberChange) switchDirs(v view.View) (steps []plan.Step) {
 	}
 	needs := []plan.Safeguard{
 		guard.EtcdStopped(c.host),
-		plan.SafeguardSpec{Name: safeguard.MemberData, Show: show.OnHost("ls -lR %s", show.DataDir()), Holds: plan.All(copied...)}.Build(),
+		plan.Safeguard{Name: safeguard.MemberData, Show: show.OnHost("ls -lR %s", show.DataDir()), Holds: plan.All(copied...)},
 	}
 	if len(c.wanted.Moves) > 0 && c.linksWAL(v) {
 		steps = append(steps, c.linkWAL(v, needs...))
@@ -268,7 +268,7 @@ func (c memberChange) setAside(v view.View, dir string) plan.Step {
 // servesWithout requires that a member serves from data that is newer than that in a directory, and
 // that neither its process nor its next start uses the directory.
 func servesWithout(h, dir string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.MemberData,
 		Show:    show.OnHost("ls -l /proc/%s/fd", show.PID()),
 		Passing: plan.Electing,
@@ -289,14 +289,14 @@ func servesWithout(h, dir string) plan.Safeguard {
 			case found == "":
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   h,
 				Found:  found,
 				Needed: "a member that serves from its new directory",
 				Hint:   statusHint(),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 // moveSafeguards check the old and the new directories before the first member is stopped.
@@ -331,12 +331,12 @@ func onlyDirectoriesChange(h string) plan.Safeguard {
 		if !view.HasUnloadedSettings(v, h) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   h,
 			Found:  "the configuration has settings that the running member has not loaded",
 			Needed: "a member that has run with its settings before its data moves",
 			Hint:   advice.Say("run %s, and then the same command again", advice.Restart()),
-		}.Build()
+		}
 	})
 }
 
@@ -357,7 +357,7 @@ func areNested(v view.View, h, a, b string) bool {
 // mayMoveTo requires a new directory that has no data, other than a copy that this rollout has made.
 // It may be a link to the old one, or have the last copy of another cluster.
 func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.EtcdDirectory,
 		Show: show.OnHost("ls -AR %s", show.Word(m.To.Dir)),
 		Holds: func(v view.View) error {
@@ -369,7 +369,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			returns := m.To.Dir == path.Clean(view.InstallationOn(v, c.host).DataDir) // the WAL, to the database
 			hasFiles := len(dirs[m.To.Path].Entries) > 0 && v.WALLinkAt(c.host, m.To.Path) == ""
 			hasTarget := func(dir string) bool { return isInDir(v, c.host, m.To.Dir, dir) }
-			r := plan.RefusalSpec{
+			r := plan.Refusal{
 				Host:   c.host,
 				Needed: "an empty directory for the data",
 				Hint:   advice.Say("choose another one in " + view.FilesWithVariables(v, varname.Data, varname.WALDir)),
@@ -405,9 +405,9 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			default:
 				return nil
 			}
-			return r.Build()
+			return &r
 		},
-	}.Build()
+	}
 }
 
 // isRecordedTarget reports whether a rollout may have created the directories of a place, and its files.
@@ -426,13 +426,13 @@ func survivesReboot(h, dir string) plan.Safeguard {
 		if why == "" {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   h,
 			Found:  why,
 			Needed: "a directory on a disk that is mounted now, and at boot",
 			Hint: advice.Say("mount the disk and list it in " + view.Fstab + ", or choose another directory in " +
 				view.FilesWithVariables(v, varname.Data, varname.WALDir)),
-		}.Build()
+		}
 	}))
 }
 
@@ -449,7 +449,7 @@ func (c memberChange) fileSystemWarnings(v view.View) (all []advice.Note) {
 
 // copyFits requires space for the copies in a new directory.
 func copyFits(c memberChange, dir string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.Disk,
 		Show: show.OnHost("df -h %s", show.Word(dir)),
 		Holds: func(v view.View) error {
@@ -463,12 +463,12 @@ func copyFits(c memberChange, dir string) plan.Safeguard {
 			if dirs[dir].FreeBytes >= needed || dirs[dir].Problem != "" { // etcd-directory reports the problem
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   c.host,
 				Found:  fmt.Sprintf("%s are free for %s", textfmt.Bytes(dirs[dir].FreeBytes), dir),
 				Needed: textfmt.Bytes(needed) + ": the copy, and two WAL segments",
 				Hint:   advice.Say("free disk space on the host, or choose a larger disk"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }

@@ -86,7 +86,7 @@ func (c memberChange) portSafeguards(v view.View) (needs []plan.Safeguard) {
 
 // listensItself refuses a port that belongs to a proxy, or is etcd's default.
 func listensItself(h string, s side) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("ss -ltnp"),
 		Holds: func(v view.View) error {
@@ -98,16 +98,16 @@ func listensItself(h string, s side) plan.Safeguard {
 			if slices.ContainsFunc(view.PortsIn(c.Values[s.listenKey]), takesPart) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: h,
 				Found: fmt.Sprintf("%s does not have the member's port %d, so a proxy may serve it",
 					s.listenKey, s.present),
 				Needed: "a member that listens on its own port",
 				Hint: advice.Say("change the port by hand, or take the change back in " +
 					view.FilesWithVariables(v, varname.Port, varname.PeerPort)),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 func newPortFree(h string, s side) plan.Safeguard {
@@ -120,13 +120,13 @@ func newPortFree(h string, s side) plan.Safeguard {
 		if !isTaken || isOwn || closesAtRestart {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   h,
 			Found:  fmt.Sprintf("port %d is in use by %s", s.wanted, by),
 			Needed: "a free port",
 			Hint: advice.Say("choose another port in " +
 				view.FilesWithVariables(v, varname.Port, varname.PeerPort) + ", or stop the process that listens on it"),
-		}.Build()
+		}
 	})
 }
 
@@ -167,14 +167,14 @@ func newPeerPortReached(c memberChange) plan.Safeguard {
 				problem = "it could not be tested"
 			}
 			if from != c.host && problem != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: from,
 					Found: fmt.Sprintf("the host cannot reach %s: %s. The member on %s still uses its old port",
 						address, problem, c.host),
 					Needed: "a new peer port that is open to all voters",
 					Show:   dialByHand(from, c.wanted.PeerURL),
 					Hint:   advice.Say("open the port in the firewall, then run the same command again"),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -195,14 +195,14 @@ func newClientPortsReached(members []string) plan.Safeguard {
 			for _, h := range members {
 				url := view.InstallationOn(v, h).Wanted.ClientURL
 				if problem := whyNewPortIsBlocked(v, from, h); problem != "" {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host: from,
 						Found: fmt.Sprintf("the host cannot reach %s: %s. The member still advertises the old port",
 							view.WithoutScheme(url), problem),
 						Needed: "a new client port that is open to all clients",
 						Show:   dialByHand(from, url),
 						Hint:   advice.Say("open the port in the firewall, then run the same command again"),
-					}.Build()
+					}
 				}
 			}
 		}
@@ -309,23 +309,23 @@ func (c memberChange) closeSafeguards(hosts []string, isOnlyOldPort bool) []plan
 }
 
 func listedAsWanted(c memberChange) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.SameList,
 		Show:    show.Shell("etcdctl member list"),
 		Passing: plan.Electing,
 		Holds:   c.isListedAsWanted(),
-	}.Build()
+	}
 }
 
 // nameFree requires that no other member has the new name, and that files/pki has no certificate of
 // another host under it.
 func nameFree(c memberChange) plan.Safeguard {
 	return plan.Check(safeguard.InventorySettings, func(v view.View) error {
-		r := plan.RefusalSpec{
+		r := &plan.Refusal{
 			Host:   c.host,
 			Needed: "a name that is not in use",
 			Hint:   advice.Say("choose another etcd_member_name"),
-		}.Build()
+		}
 		for _, m := range v.Members {
 			if m.Name == c.wanted.Name && m.ID != c.id {
 				r.Found = fmt.Sprintf("the member on %s has the name %s", v.HostOf(m), m.Name)
@@ -342,18 +342,18 @@ func nameFree(c memberChange) plan.Safeguard {
 }
 
 func recordReadable(c memberChange) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("cat %s", show.Computed("FILE", func(v view.View, _ string) string { return c.recordPath(v) })),
 		Holds: func(v view.View) error {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   c.host,
 				Found:  fmt.Sprintf("%s is damaged: %v", c.recordPath(v), c.record.Damage),
 				Needed: "the record of the change that has begun",
 				Hint:   advice.Say("remove the file, and the old ports and directories of this member by hand"),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 // checkScheme refuses an inventory that has another scheme than the members.
@@ -363,7 +363,7 @@ func checkScheme(v view.View) error {
 		if !differs {
 			continue
 		}
-		refusal := plan.RefusalSpec{
+		refusal := plan.Refusal{
 			Safeguard: safeguard.InventorySettings, Host: h.Name,
 			Found: fmt.Sprintf("the member uses %s, and the inventory does not. %s", present, SchemeIsKept),
 			Hint:  advice.Say("set etcd_scheme: " + present + " in " + view.FilesWithVariables(v, varname.Scheme)),
@@ -373,7 +373,7 @@ func checkScheme(v view.View) error {
 			refusal.Hint = advice.Say("correct the URLs and TLS settings of etcd on " + h.Name +
 				" before it restarts, and also those in your installer's templates")
 		}
-		return refusal.Build()
+		return &refusal
 	}
 	return nil
 }

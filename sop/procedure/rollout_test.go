@@ -335,7 +335,9 @@ func TestRestoreWithPortsThatAreNotRolledOut(t *testing.T) {
 func TestAnotherSchemeIsCorrectedWhereItChanged(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		hint := func() string { return g.Refusal(g.Operator(), fake.RollOut(), safeguard.InventorySettings).Hint }
+		hint := func() string {
+			return g.Refusal(g.Operator(), fake.RollOut(), safeguard.InventorySettings).Hint.String()
+		}
 		g.UpWith()
 		g.Write(fake.InventoryText(3, "", "        etcd_scheme: http\n"))
 		require.Contains(g.T, hint(), "set etcd_scheme: https")

@@ -167,7 +167,7 @@ func TestRolloutTriesTheClientPortFirst(t *testing.T) {
 		g.Ask("etcd_port: 2179")
 		refusal := g.Refused(g.Operator(), fake.RollOut(), safeguard.ClientReaches)
 		require.Contains(g.T, refusal.Found, blocked)
-		require.Contains(g.T, refusal.Show, fake.Hosts[1]+" 2179")
+		require.Contains(g.T, refusal.Show.String(), fake.Hosts[1]+" 2179")
 		for _, m := range g.Etcd().Members {
 			require.True(g.T, strings.HasSuffix(m.ClientURL, ":2379"), m.ClientURL)
 		}

@@ -83,37 +83,37 @@ func (c memberChange) editUnit(v view.View) (steps []plan.Step) {
 
 // isAsPlanned refuses to overwrite an edit that somebody has made during the run.
 func isAsPlanned(h, file string, content []byte) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("ls -l %s", show.Word(file)),
 		Holds: func(v view.View) error {
 			if bytes.Equal(v.HostOrZero(h).Facts.Files[file].Content, content) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   h,
 				Found:  file + " was changed during the run",
 				Needed: "the file from which the plan was made",
 				Hint:   advice.Say("run the same command again"),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 // unitCanFollow requires a unit that can be given the new directories, and that lets etcd write to them.
 func unitCanFollow(c memberChange) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("systemctl cat %s", show.Unit()),
 		Holds: func(v view.View) error {
-			r := plan.RefusalSpec{Host: c.host, Needed: "a unit that works with the new directory"}
+			r := plan.Refusal{Host: c.host, Needed: "a unit that works with the new directory"}
 			reader := c.relocatedReader(v)
 			edits, err := reader.UnitEdits(c.renames(v))
 			if err != nil {
 				r.Found = err.Error()
 				r.Hint = advice.Say("choose a directory with a plain name in " +
 					view.FilesWithVariables(v, varname.Data, varname.WALDir))
-				return r.Build()
+				return &r
 			}
 			for _, e := range edits {
 				reader.Assuming(e.Path, e.Content)
@@ -122,12 +122,12 @@ func unitCanFollow(c memberChange) plan.Safeguard {
 				if d, isReadOnly := reader.Directives().MakesReadOnly(m.To.Dir); isReadOnly {
 					r.Found = fmt.Sprintf("%s=%s in %s makes %s read-only", d.Key, d.Value, d.File, m.To.Dir)
 					r.Hint = advice.Say("add ReadWritePaths=-" + m.To.Dir + " to the unit, then run the same command again")
-					return r.Build()
+					return &r
 				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // oldDiskWarnings name the directives with which the unit requires a disk that the member leaves.

@@ -116,7 +116,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 // checkPhase refuses a phase that does not match the current state of the rotation.
 func (p RotateAuthority) checkPhase(v view.View) error {
 	refuse := func(hint advice.Text, format string, args ...any) error {
-		return plan.RefusalSpec{Safeguard: safeguard.CARotation, Found: fmt.Sprintf(format, args...), Hint: hint}.Build()
+		return &plan.Refusal{Safeguard: safeguard.CARotation, Found: fmt.Sprintf(format, args...), Hint: hint}
 	}
 	a, r := v.Admin, v.Admin.Rotation
 	hasNext, hasOld := r.Next != nil, r.Old != nil

@@ -21,7 +21,7 @@ func adminHostHasCA() plan.Safeguard {
 		if !v.Admin.External {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "the CA's key is not in files/pki, so certificates are signed externally",
 			Needed: "the CA's key",
 			Hint: advice.Say("rotate the CA by hand, in three phases. 1: append the new CA's certificate to "+
@@ -31,7 +31,7 @@ func adminHostHasCA() plan.Safeguard {
 				Add("once every client has loaded that file, put certificates from the new CA into files/pki/etcd, "+
 					"on the members and on the clients. 3: once all of them use those, "+
 					"remove the old CA's certificate from all those files, then run %s", advice.Restart()),
-		}.Build()
+		}
 	})
 }
 
@@ -54,12 +54,12 @@ func membersUseRotatedFiles() plan.Safeguard {
 			}
 			conf, err := view.InstallationOn(v, hv.Name).Configured()
 			if err != nil {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   h,
 					Found:  err.Error(),
 					Needed: "a configuration that can be read",
 					Hint:   advice.Say("correct " + file + " on this host"),
-				}.Build()
+				}
 			}
 			peer := config.TLSFiles{CAFile: conf.CAFile, CertFile: conf.CertFile}
 			if conf.PeerTLS != nil {
@@ -70,7 +70,7 @@ func membersUseRotatedFiles() plan.Safeguard {
 				{conf.CertFile, l.Cert, "etcd_cert_file"}, {peer.CertFile, l.Cert, "etcd_cert_file"},
 			} {
 				if f.named != "" && f.named != f.given && !plan.IsManagedCert(v, h, f.named) {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   h,
 						Found:  fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named, f.given),
 						Needed: "the same CA file and certificate for client and peer connections",
@@ -78,7 +78,7 @@ func membersUseRotatedFiles() plan.Safeguard {
 							"%s in the inventory; "+
 							"otherwise configure them to use %s", f.variable, f.named,
 							f.given)).Add(", and run %s", advice.Restart()),
-					}.Build()
+					}
 				}
 			}
 		}
@@ -94,19 +94,19 @@ func otherClustersRanPhase(s view.Stride) plan.Safeguard {
 		if len(late) == 0 {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host",
 				strings.Join(late, ", "), RotateAuthority{Stride: s}),
 			Needed: "every cluster that uses this CA in the same phase",
 			Hint:   advice.Say("first: %s", advice.RotateCA(s).ForGroup(late[0])),
-		}.Build()
+		}
 	}))
 }
 
 // holdsCA requires that a file of trusted CAs is readable and contains the current signing CA.
 // This confirms that the file belongs to this cluster.
 func holdsCA(f plan.PEMFile) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.TrustFile,
 		Show: show.CertsIn(f.Path),
 		Holds: func(v view.View) error {
@@ -116,24 +116,24 @@ func holdsCA(f plan.PEMFile) plan.Safeguard {
 			text, err := step.PEMContent(v, f)
 			switch {
 			case err != nil:
-				return plan.RefusalSpec{
+				return plan.Refusal{
 					Host:   f.Host,
 					Needed: "a readable file with the trusted CAs",
 					Hint:   advice.Say("copy files/pki/ca/ca.crt to that path"),
-				}.BuildFor(err)
+				}.For(err)
 			case v.Admin.Signer != nil && !pki.HoldsCerts(text, v.Admin.Signer):
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: f.Host,
 					Found: fmt.Sprintf("%s does not contain the signing CA, %s", f.Path,
 						step.CAName(v.Admin.Signer)),
 					Needed: "a client that trusts the members",
 					Hint: advice.Say("check whether the file belongs to another cluster; if not, " +
 						"copy files/pki/ca/ca.crt to that path"),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // membersTrust requires that every member has loaded both CAs.
@@ -144,11 +144,11 @@ func membersTrust() plan.Safeguard {
 			err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: h, Path: v.LayoutOn(h).CA}),
 				step.TrustLoaded(h))(v)
 			if err != nil {
-				return plan.RefusalSpec{
+				return plan.Refusal{
 					Host:   h,
 					Needed: "every member trusts both CAs",
 					Hint:   advice.Say("first: %s", advice.RotateCA(view.Trust)),
-				}.BuildFor(err)
+				}.For(err)
 			}
 		}
 		return nil
@@ -158,20 +158,20 @@ func membersTrust() plan.Safeguard {
 // membersRenewed requires that no member presents a certificate from the old CA, now or after
 // it loads the one on its disk.
 func membersRenewed() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.MembersRenewed,
 		Passing: plan.Looking,
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
 				lacks := func(found string) error {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:      h,
 						Found:     found,
 						Needed:    "certificates from the new CA on every member",
 						Hint:      advice.Say("first: %s", advice.RotateCA(view.Sign)),
 						Permanent: true,
-					}.Build()
+					}
 				}
 				text, err := step.PEMContent(v, plan.PEMFile{Host: h, Path: v.LayoutOn(h).Cert})
 				shown, _ := pki.Fingerprint(text)
@@ -198,7 +198,7 @@ func membersRenewed() plan.Safeguard {
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // clientsReachable requires that the client hosts can be observed. Each host can be waived
@@ -211,13 +211,13 @@ func clientsReachable(v view.View) []plan.Safeguard {
 		}
 		all = append(all, plan.Waivable(plan.Check(safeguard.ClientsReachable, func(v view.View) error {
 			if h, ok := v.Host(name); !ok || !h.Reachable() {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  name + " cannot be reached: " + h.Problem,
 					Needed: "SSH access to every host that has clients",
 					Hint: advice.Say(view.AccessAdvice(h, "bring the host back") +
 						", or add -waive=clients-reachable:" + name),
-				}.Build()
+				}
 			}
 			// The plan has only placeholders for a client whose file is unreadable.
 			for _, a := range plan.ClientTLSConfigs(v.HostOrZero(name)) {
@@ -238,20 +238,20 @@ func clientsTrust(v view.View) []plan.Safeguard {
 		if c.CA == "" {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.SafeguardSpec{
+		all = append(all, plan.Waivable(plan.Safeguard{
 			Name: safeguard.ClientsTrust,
 			Show: show.CertsIn(c.CA),
 			Holds: func(v view.View) error {
 				err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: c.Host, Path: c.CA}),
 					step.ClientHasLoaded(c, c.CA))(v)
-				return plan.RefusalSpec{
+				return plan.Refusal{
 					Host:   c.Host,
 					Found:  " (configured in " + c.From + ")",
 					Needed: "clients that trust both CAs",
 					Hint:   advice.Say("first: %s", advice.RotateCA(view.Trust)),
-				}.BuildFor(err)
+				}.For(err)
 			},
-		}.Build()))
+		}))
 	}
 	return all
 }
@@ -265,7 +265,7 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 		if c.Cert == "" {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.SafeguardSpec{
+		all = append(all, plan.Waivable(plan.Safeguard{
 			Name: safeguard.ClientsRenewed,
 			Show: show.OnHost("openssl x509 -in %s -noout -issuer", show.Word(c.Cert)),
 			Holds: func(v view.View) error {
@@ -274,15 +274,15 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 					read = plan.AnyOf(step.OtherCARemoved(plan.PEMFile{Host: c.Host, Path: c.CA}), read)
 				}
 				err := plan.All(notSignedByOldCA(plan.PEMFile{Host: c.Host, Path: c.Cert}), read)(v)
-				return plan.RefusalSpec{
+				return plan.Refusal{
 					Host:   c.Host,
 					Found:  " (configured in " + c.From + ")",
 					Needed: "no client with a certificate from the old CA",
 					Hint: advice.Say("reissue the certificate with the CA in files/pki/ca, or run: %s",
 						advice.RotateCA(view.Sign).With(advice.FlagClients)),
-				}.BuildFor(err)
+				}.For(err)
 			},
-		}.Build()))
+		}))
 	}
 	return all
 }
@@ -292,12 +292,12 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 func noUnknownClients() plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.UnknownClients, func(v view.View) error {
 		if all := unknownClientAddresses(v); len(all) > 0 {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
 				Needed: "a manual check of those clients",
 				Hint: advice.Say("give those clients files/pki/ca/ca.crt and, before the old CA is retired, " +
 					"certificates from the first CA in that file; then add -waive=unknown-clients"),
-			}.Build()
+			}
 		}
 		return nil
 	}))
@@ -351,20 +351,20 @@ func ownFilesPass(do func(a view.AdminView) string) plan.Safeguard {
 	return plan.Check(safeguard.OwnFiles, func(v view.View) error {
 		switch o := v.Admin.Own; {
 		case o.Problem != "":
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  o.Problem,
 				Needed: "a client certificate for the members",
 				Hint: advice.Say("correct ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, " +
 					"or etcd_client_cert and etcd_client_key in the inventory"),
-			}.Build()
+			}
 		default:
 			if found := do(v.Admin); found != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found:  found,
 					Needed: "TLS files with which etcdrill can still connect afterwards",
 					Hint: advice.Say("update the file, or stop specifying it: " +
 						"etcdrill then issues its own certificate from files/pki"),
-				}.Build()
+				}
 			}
 		}
 		return nil

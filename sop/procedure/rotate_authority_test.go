@@ -291,11 +291,11 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 		other(view.Trust) // from an earlier rotation to another CA
 		g.Trusting()
 		r := g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Sign, Clients: true}, "other-clusters")
-		require.Equal(g.T, "first: CLUSTER=etcd-b etcdrill rotateCerts -ca=trust", r.Hint)
+		require.Equal(g.T, "first: CLUSTER=etcd-b etcdrill rotateCerts -ca=trust", r.Hint.String())
 		other(view.Trust)
 		g.Signing()
 		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Retire, Stamp: fake.StampNow()}, "other-clusters")
-		require.Contains(g.T, r.Hint, "-ca=sign")
+		require.Contains(g.T, r.Hint.String(), "-ca=sign")
 		other(view.Sign)
 		g.RotationPhase(view.Retire)
 		g.AllGotIn()

@@ -99,8 +99,8 @@ func TestSuppliedCertificatesReplaceExpiredOnesWithoutTheCAKey(t *testing.T) {
 
 		require.NoError(g.T, os.WriteFile(last, g.CertOn(fake.Hosts[2]), 0o644))
 		r := g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey)
-		require.Contains(g.T, r.Hint, g.PKI().CSRPath("etcd-3"))
-		require.NotContains(g.T, r.Hint, "etcd-1")
+		require.Contains(g.T, r.Hint.String(), g.PKI().CSRPath("etcd-3"))
+		require.NotContains(g.T, r.Hint.String(), "etcd-1")
 
 		require.NoError(g.T, os.WriteFile(last, supplied[2], 0o644))
 		g.Must(procedure.RotateCerts{Since: time.Now()})

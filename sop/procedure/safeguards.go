@@ -46,12 +46,12 @@ func memberHostsReachable() plan.Safeguard {
 				continue
 			}
 			found, remedy := step.WhyUnreachable(v, h)
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   h,
 				Found:  found,
 				Needed: "SSH access to every member's host",
 				Hint:   advice.Say(remedy),
-			}.Build()
+			}
 		}
 		return nil
 	})

@@ -194,7 +194,7 @@ func TestInventoryToBeEditedByHand(t *testing.T) {
 		g.UpWith()
 		g.Write(strings.Replace(g.Read(), "      hosts:\n", "      hosts: &shared\n", 1) + "    monitor: { hosts: *shared }\n")
 		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "inventory-writable")
-		require.Contains(g.T, r.Hint, "-inventory=none")
+		require.Contains(g.T, r.Hint.String(), "-inventory=none")
 
 		op := g.Operator()
 		op.Site.Edit = "none"

@@ -67,12 +67,12 @@ func (p Snapshot) Plan(v view.View) (plan.Plan, error) {
 	hasQuorum := v.Linear && v.Votes().HasQuorum()
 	switch {
 	case p.Exists && p.saved(v) != nil:
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.NoOverwriting,
 			Found:     fmt.Sprintf("%s already exists", p.File),
 			Hint:      advice.Say("give another file name"),
 			Show:      advice.Shell(shell.Join("ls", "-l", p.File)),
-		}.Build()
+		}
 	case p.From != "":
 		return p.fromChosen(v)
 	case p.Survivors && !hasQuorum:
@@ -88,11 +88,11 @@ func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 		if refusal := firstRefusal(v, guard.VotersAcceptCredentials()); refusal != nil {
 			return plan.Plan{}, refusal
 		}
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.VotersAnswer,
 			Found:     err.Error(),
 			Hint:      statusHint(),
-		}.Build()
+		}
 	}
 	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}
 	return p.plan(v, save, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()), nil
@@ -135,7 +135,7 @@ func (p Snapshot) fetchAndVerify(h, file string, index uint64) plan.Step {
 
 // quorumHolds requires that the cluster has a quorum when the snapshot is taken.
 func (p Snapshot) quorumHolds() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.Quorum,
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {
@@ -143,7 +143,7 @@ func (p Snapshot) quorumHolds() plan.Safeguard {
 			if n.HasQuorum() && v.Linear {
 				return nil
 			}
-			r := plan.RefusalSpec{
+			r := plan.Refusal{
 				Found:  fmt.Sprintf("%d of %d voters answer", n.Alive(), n.Voters),
 				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
 				Hint: advice.Say("bring the voters back; if they are permanently lost, save the remaining data: "+
@@ -153,7 +153,7 @@ func (p Snapshot) quorumHolds() plan.Safeguard {
 			if n.HasQuorum() {
 				r.Found += ", but they do not form a quorum: some are partitioned from the others"
 			}
-			return r.Build()
+			return &r
 		},
-	}.Build()
+	}
 }

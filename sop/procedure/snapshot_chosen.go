@@ -27,11 +27,11 @@ func SnapshotSource(p Snapshot) (name, file string) {
 func (p Snapshot) fromChosen(v view.View) (plan.Plan, error) {
 	h, file := SnapshotSource(p)
 	if p.Survivors {
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.ValidHost,
 			Found:     "-from names the copy to save, and -survivors picks one",
 			Hint:      advice.Say("leave out one of them"),
-		}.Build()
+		}
 	}
 	if err := checkHosts(v, []string{h}); err != nil {
 		return plan.Plan{}, err
@@ -54,11 +54,11 @@ func (p Snapshot) fromStoppedMember(v view.View, h string) (plan.Plan, error) {
 		database := view.BackendPath(v.Spec(h).DataDir)
 		hint := advice.Say("to save its database without the WAL: %s",
 			advice.Snapshot().WithValue(advice.FlagFrom, h+":"+database))
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.Survivors, Host: h,
 			Found: fmt.Sprintf("the member does not answer, and its WAL cannot be read: %s", cmp.Or(hv.LogProblem, "there is none")),
 			Hint:  hint,
-		}.Build()
+		}
 	}
 	pl := p.planReplay(v, view.Survivor{Host: h, Log: *hv.Log}, []plan.Safeguard{guard.NotManagedByKubeadm()})
 	pl.NoCluster = true

@@ -49,13 +49,13 @@ func noSurvivorAhead(from view.Survivor) plan.Safeguard {
 		var all plan.RefusalList
 		for _, s := range v.Survivors() {
 			if why := v.BadDonors[s.Host]; why != "" && step.LogIsAhead(s, from) {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   s.Host,
 					Needed: "a usable member whose log is at least as long",
 					Found: fmt.Sprintf("no snapshot could be made of its data (%s); its log ends at %s, "+
 						"and that of the next member, %s, at %s", why, s.Log.Last, from.Host, from.Log.Last),
 					Hint: advice.Say("to use " + from.Host + " and lose the difference: -waive=survivors:" + s.Host),
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(nil)
@@ -67,13 +67,13 @@ func hasAllWrites(from view.Survivor) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.Survivors, func(v view.View) error {
 		var all plan.RefusalList
 		for _, r := range step.WritesMissingOn(v, from.Host) {
-			all = append(all, plan.RefusalSpec{
+			all = append(all, &plan.Refusal{
 				Host:   r.Host,
 				Found:  r.Evidence,
 				Needed: "a member that has the writes of all the others",
 				Hint: advice.Say("to compare the copies: %s; ", advice.StatusAsRoot()).
 					Add("to give up the data on one of the two hosts: -waive=survivors:HOST"),
-			}.Build())
+			})
 		}
 		return all.OrElse(nil)
 	}))
@@ -90,11 +90,11 @@ func refuseNoDonor(v view.View) error {
 		}
 		found = append(found, s.Host+": "+why)
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.Survivors,
 		Found:     fmt.Sprintf("no member's data can be used (%s)", strings.Join(found, "; ")),
 		Hint:      hint,
-	}.Build()
+	}
 }
 
 // deleteFailedReplays deletes what failed replays have left on hosts other than the donor's.

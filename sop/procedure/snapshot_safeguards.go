@@ -21,20 +21,20 @@ import (
 // walEndKnown requires that the end of the member's log on a host is known, if the host has
 // data.
 func walEndKnown(name string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.Survivors,
 		Show: show.OnHost("systemctl status %s; ls -A %s", show.Unit(), show.DataDir()),
 		Holds: func(v view.View) error {
 			const needed = "access to the data of every member that may be ahead of the others"
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  fmt.Sprintf("the host cannot be inspected%s", guard.ColonSuffix(h.Problem)),
 					Needed: needed,
 					Hint: advice.Say("bring the host back, or add it to the inventory; if it is permanently lost: " +
 						"-waive=survivors:" + name),
-				}.Build()
+				}
 			}
 			spec := v.Spec(name)
 			if err := view.CheckReadableIn(name, h.Facts, view.DataDirs(spec)...); err != nil {
@@ -42,33 +42,33 @@ func walEndKnown(name string) plan.Safeguard {
 			}
 			switch id := view.LostClusterID(v); {
 			case h.LogProblem != "":
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  "the member's WAL cannot be read: " + h.LogProblem,
 					Needed: needed,
 					Hint: advice.Say("if the connection failed, run the same command again; " +
 						"if you are sure that the other members have all of its data: -waive=survivors:" + name),
-				}.Build()
+				}
 			case h.Log != nil && id != 0 && h.Log.Cluster != id:
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("the data on this host belongs to cluster %s, "+
 						"but this inventory's cluster is %s", view.ID(h.Log.Cluster), view.ID(id)),
 					Needed: needed,
 					Hint: advice.Say("if the host had a member of this cluster, find that member's data; if not: " +
 						"-waive=survivors:" + name),
-				}.Build()
+				}
 			}
 			return nil // the log was read, or there is none; see missingDataConfirmed
 		},
-	}.Build())
+	})
 }
 
 // missingDataConfirmed refuses for hosts on which no member data is found, until the user confirms that it
 // is lost. After a power failure the disk may only be unmounted, and may have newer data than
 // all that was found.
 func missingDataConfirmed() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.Survivors,
 		Show: show.OnHost("findmnt; ls -A %s", show.DataDir()),
 		Holds: func(v view.View) error {
@@ -76,16 +76,16 @@ func missingDataConfirmed() plan.Safeguard {
 				h, ok := v.Host(name)
 				return !ok || !h.Reachable() || h.Log != nil || h.LogProblem != ""
 			})
-			return plan.RefusalSpec{
+			return plan.Refusal{
 				Found: "there is no member data on " + strings.Join(names, ", ") + "; the data disk may not " +
 					"be mounted",
 				Needed: "access to the data of every member that may be ahead of the others",
 				Hint: advice.FirstOf(moveBackHint(v, names...),
 					advice.Say("mount the disk and run the same command again; "+
 						"for each host whose data is permanently lost: -waive=survivors:HOST")),
-			}.BuildForHosts(names).OrElse(nil)
+			}.OnEach(names).OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 // moveBackHint returns a hint on how to move back data that an interrupted procedure set aside
@@ -108,19 +108,19 @@ func moveBackHint(v view.View, names ...string) advice.Text {
 // oneClusterInData requires that all data belongs to one cluster, if the cluster ID is not known
 // otherwise.
 func oneClusterInData() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.OneCluster,
 		Show: show.OnHost("ls -A %s", show.DataDir()),
 		Holds: func(v view.View) error {
 			if view.LostClusterID(v) != 0 {
 				isExcluded := func(r view.RivalCopy) bool { return step.WhyDonorExcluded(v, r.Host) != "" }
 				if found := slices.DeleteFunc(view.RivalCopies(v), isExcluded); len(found) > 1 {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Found:  found[0].Evidence,
 						Needed: "data with one history",
 						Hint: advice.Say("to compare the copies: %s; to save one of them: %s",
 							advice.StatusAsRoot(), advice.Snapshot().WithValue(advice.FlagFrom, "HOST")),
-					}.Build()
+					}
 				}
 				return nil
 			}
@@ -133,13 +133,13 @@ func oneClusterInData() plan.Safeguard {
 			if len(found) == 0 {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  strings.Join(found, ", ") + ", and no cluster ID is recorded for this inventory",
 				Needed: "data of one cluster",
 				Hint:   advice.Say("move the other cluster's data away, or remove its host from the inventory"),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 // quorumIsLost requires that too few members have data for the cluster to recover by itself.
@@ -160,14 +160,14 @@ func quorumIsLost() plan.Safeguard {
 		if len(names) < view.Quorum(n) || health.TooManyMoved(v) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found: fmt.Sprintf("%d of %d members have their data: %s", len(names), n,
 				strings.Join(names, ", ")),
 			Needed: "a permanently lost quorum",
 			Hint: advice.Say("start etcd on these hosts and check with status: they form a quorum, " +
 				"so the cluster recovers. " +
 				"If they do not start because their data is damaged: -waive=data-quorum"),
-		}.Build()
+		}
 	}))
 }
 
@@ -179,34 +179,34 @@ func hasApplied(s view.Survivor) plan.Safeguard {
 		if hv, _ := v.Host(s.Host); hv.Log == nil || hv.Log.Last.Index <= applied {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: s.Host,
 			Found: fmt.Sprintf("the member's log ends at index %d, but it has applied only up to %d, "+
 				"because the rest is not marked as committed", s.Log.Last.Index, applied),
 			Needed: "a snapshot with all entries of the member's log",
 			Hint: advice.Say("run %s, and then the same command again, "+
 				"which replays the whole log", advice.StopMember(s.Host)),
-		}.Build()
+		}
 	}))
 }
 
 // etcdNotRunning requires that etcd is not running on the data that will be copied.
 func etcdNotRunning(name string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.Stopped,
 		Show: show.OnHost("systemctl is-active %s", show.Unit()),
 		Holds: func(v view.View) error {
 			if err := guard.UnitStopped(name)(v); err != nil {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  err.Error() + ", but serves no requests",
 					Needed: "data that no process is writing to",
 					Hint:   advice.Say("run %s, and then the same command again", advice.StopMember(name)),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // roomToReplay requires that the host has space for a copy of the data, unless an earlier run
@@ -226,14 +226,14 @@ func roomToReplay(name, replayed string) plan.Safeguard {
 			}
 		}
 		if free := facts.Dirs[spec.DataDir].FreeBytes; free < need {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("%s are free for %s, which uses %s", textfmt.Bytes(free), spec.DataDir,
 					textfmt.Bytes(need)),
 				Needed: "room for a copy of the data",
 				Hint: advice.Say("free disk space on the host, " +
 					"but keep the data that was set aside: it may contain writes that no member has"),
-			}.Build()
+			}
 		}
 		return nil
 	}))

@@ -42,12 +42,12 @@ func (p Snapshot) fromSurvivors(v view.View) (plan.Plan, error) {
 				return plan.Plan{}, plan.AsRefusal(v, n, err)
 			}
 		}
-		return plan.Plan{}, plan.RefusalSpec{
+		return plan.Plan{}, &plan.Refusal{
 			Safeguard: safeguard.Survivors,
 			Found:     "no host has member data",
 			Hint: advice.FirstOf(moveBackHint(v, view.LastKnownHosts(v)...), advice.Say("mount the members' data disks, "+
 				"or restore an earlier snapshot: %s", advice.Restore())),
-		}.Build()
+		}
 	}
 	needs = append(needs, missingDataConfirmed(), noSurvivorAhead(from), hasAllWrites(from))
 	var pl plan.Plan

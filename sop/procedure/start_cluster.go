@@ -89,20 +89,20 @@ func (p StartCluster) returnPrimaries(pl *plan.Plan, v view.View, returns []reco
 
 func (p StartCluster) checkHasCluster(v view.View) error {
 	if file, isUnfinished := health.UnfinishedRestore(v); isUnfinished {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.MemberData,
 			Found:     "the restore of " + file + " was not finished",
 			Needed:    "members with the data of one complete cluster",
 			Hint:      advice.Say("finish it, which also starts the members: %s", advice.Run(advice.TargetRestore, file)),
-		}.Build()
+		}
 	}
 	if v.OwnClusterID() == 0 && len(view.PresentClusters(v)) > 1 {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.OneCluster,
 			Found:     "the hosts have the data of several clusters, and this admin host has no record of the right one",
 			Needed:    "members with the data of one complete cluster",
 			Hint:      advice.Say("if a restore was interrupted, finish it on its admin host; otherwise see %s", advice.StatusAsRoot()),
-		}.Build()
+		}
 	}
 	if health.NeverCreated(v) {
 		return guard.RefuseNoCluster(v, statusHint())
@@ -149,13 +149,13 @@ func refuseStartWithoutQuorum(v view.View, leftOut []view.MemberState) error {
 	for _, s := range leftOut {
 		found += fmt.Sprintf("; on %s, %s", s.Host, whyNotStartable(s))
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.Votes,
 		Found:     found,
 		Needed:    fmt.Sprintf("%d voters that have their data, and reach each other", view.Quorum(v.ClusterSize())),
 		Hint: advice.Say("switch the hosts on, check their network and that their data disks are mounted, "+
 			"and run the same command again; for details: %s", advice.StatusAsRoot()),
-	}.Build()
+	}
 }
 
 func waitForQuorum(started []string) plan.Step {

@@ -110,33 +110,33 @@ func hostsThatMayServe(v view.View) (names []string) {
 
 // allKeepTheirData requires that each member that runs finds its data at its next start.
 func allKeepTheirData() plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.MemberData, Show: show.Call(advice.StatusAsRoot()), Holds: func(v view.View) error {
+	return plan.Safeguard{Name: safeguard.MemberData, Show: show.Call(advice.StatusAsRoot()), Holds: func(v view.View) error {
 		for _, h := range v.Wanted.Hosts {
 			if why := view.DataLossAtRestart(v, h.Name); why != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   h.Name,
 					Found:  "the member is running, but would start again without its data: " + why,
 					Needed: "members that can start again",
 					Hint:   advice.Say("repair that member first; to see how: %s", advice.StatusAsRoot()),
-				}.Build()
+				}
 			}
 		}
 		return nil
-	}}.Build()
+	}}
 }
 
 // scopesAreKnown keeps a failed search for Patroni's keys from counting as a cluster without Patroni.
 func scopesAreKnown() plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.PatroniPaused,
 		Show: show.Shell("etcdctl get --prefix --keys-only /"),
 		Holds: func(v view.View) error {
 			if _, read := v.LiveScopes(); read {
 				return nil
 			}
-			return plan.RefusalSpec{Found: recovery.ErrKeysUnread.Error(), Needed: "access to all keys", Hint: statusHint()}.Build()
+			return &plan.Refusal{Found: recovery.ErrKeysUnread.Error(), Needed: "access to all keys", Hint: statusHint()}
 		},
-	}.Build()
+	}
 }
 
 // pauseScopes returns the steps that pause every scope, and wait until each instance has seen that.

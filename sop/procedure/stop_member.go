@@ -57,12 +57,12 @@ func (p StopMember) noOtherIsCorrupt() plan.Safeguard {
 		for _, alarm := range view.ActiveAlarms(v) {
 			corrupt, isListed := v.ByID(alarm.Member)
 			if alarm.Kind == "CORRUPT" && isListed && !slices.Contains(p.Hosts, v.HostOf(corrupt)) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found: "a CORRUPT alarm is raised for the member on " + v.HostOf(corrupt) +
 						", and a member that stops forgets the hash that shows which data is right",
 					Needed: "no CORRUPT alarm for another member",
 					Hint:   advice.Say("repair the corrupt member first: %s", advice.StatusAsRoot()),
-				}.Build()
+				}
 			}
 		}
 		return nil

@@ -120,7 +120,7 @@ func TestCutOffIsAsGoodAsDead(t *testing.T) {
 		require.Regexp(g.T, `it\s+is\s+partitioned\s+from\s+them`, report.ReportOf(v).Text())
 		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "one-cluster")
 		require.Equal(g.T, fake.Hosts[0], r.Host)
-		require.Contains(g.T, r.Hint, "removeMember "+fake.Hosts[0])
+		require.Contains(g.T, r.Hint.String(), "removeMember "+fake.Hosts[0])
 		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(2, 3, 4), g.Roles())

@@ -17,11 +17,11 @@ import (
 func (p Upgrade) targetRelease(v view.View) (version.Version, error) {
 	to, ok := version.ParseRelease(p.Version)
 	if !ok {
-		return to, plan.RefusalSpec{
+		return to, &plan.Refusal{
 			Safeguard: safeguard.ValidVersion,
 			Found:     fmt.Sprintf("%q is not an etcd release", p.Version),
 			Hint:      advice.Say("give an etcd release, such as 3.6.16"),
-		}.Build()
+		}
 	}
 	if !v.Exists() {
 		return to, guard.RefuseNoCluster(v, p.manualRollback(v, statusHint()))
@@ -43,30 +43,30 @@ func checkVersionsSupported(v view.View, to version.Version) error {
 	if !to.IsSupported() {
 		hint := "give a release of " + version.UpgradeTargets() + "; " +
 			"etcdrill knows the upgrade path and its hazards only for those"
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.KnownVersion,
 			Found:     fmt.Sprintf("etcd %s is not a supported minor version", to),
 			Hint:      advice.Say(hint),
-		}.Build()
+		}
 	}
 	for _, m := range v.LivingVoters() {
 		running := v.LookOf(m.ID).Version
 		if r, _ := version.ParseRelease(running); !r.IsSupported() {
 			hint := fmt.Sprintf("if it is older than %[1]s, upgrade to %[1]s by hand with etcd's upgrade guide; "+
 				"etcdrill can upgrade from there", version.OldestEtcd())
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Safeguard: safeguard.KnownVersion, Host: v.HostOf(m),
 				Found: fmt.Sprintf("the member runs etcd %s, which is not a supported minor version", textfmt.OrNone(running)),
 				Hint:  advice.Say(hint),
-			}.Build()
+			}
 		}
 	}
 	if oldestVoter(v).IsZero() {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.VotersAnswer,
 			Found:     "no voter reports its version",
 			Hint:      statusHint(),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -77,18 +77,18 @@ func (p Upgrade) checkDowngradePath(v view.View, to version.Version) error {
 	patchesLowerMinor := low.Line() != high.Line() && to.Line() == low.Line()
 	switch {
 	case to.Compare(low) > 0 && !patchesLowerMinor:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.NotNewer,
 			Found:     fmt.Sprintf("-downgrade needs an older version, and the oldest member runs %s", low),
 			Hint:      advice.Say("to upgrade: %s", advice.Upgrade(p.Version)),
-		}.Build()
+		}
 	case to.MinorsUpTo(high) > 1:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.OneMinor,
 			Found: fmt.Sprintf("%s and %s are %d minor versions apart, and etcd downgrades one minor version at a time",
 				high, to, to.MinorsUpTo(high)),
 			Hint: firstDowngradeHint(high),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -111,18 +111,18 @@ func (p Upgrade) checkUpgradePath(v view.View, to version.Version) error {
 		if isMixed && to.Compare(low) > 0 && to.Line() != low.Line() {
 			hint = advice.Say("first: %s", advice.Upgrade(high.String()))
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.NotOlder,
 			Found:     fmt.Sprintf("%s is older than %s, which a member runs", to, high),
 			Hint:      hint,
-		}.Build()
+		}
 	case low.MinorsUpTo(to) > 1:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.OneMinor,
 			Found: fmt.Sprintf("%s and %s are %d minor versions apart, and etcd upgrades one minor version at a time",
 				low, to, low.MinorsUpTo(to)),
 			Hint: advice.Say("first: %s", advice.Upgrade(low.NextUpgrade().String())),
-		}.Build()
+		}
 	}
 	return checkPatchLevels(v, to, high)
 }
@@ -142,13 +142,13 @@ func checkPatchLevels(v view.View, to, high version.Version) error {
 		if high.Line() != r.Line() { // the members on the newer minor version are downgraded
 			first = first.With(advice.FlagDowngrade)
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.PatchLevel, Host: v.HostOf(m),
 			Found: fmt.Sprintf("the member runs %s; every member must run %s or newer before the upgrade to %s, "+
 				"because older releases can store promoted members as learners and keep removed members "+
 				"in their database (etcd issues 19557, 20793, 20967)", r, minimum, to.Line()),
 			Hint: advice.Say("first: %s", first),
-		}.Build()
+		}
 	}
 	return nil
 }

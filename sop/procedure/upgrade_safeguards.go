@@ -61,7 +61,7 @@ func (p Upgrade) memberSafeguards(v view.View, m view.Member, to version.Version
 // the loss of quorum.
 func (p Upgrade) quorumHolds() plan.Safeguard {
 	return rewordRefusal(guard.QuorumHolds(), func(v view.View, r *plan.Refusal) {
-		plan.SetHint(r, p.manualRollback(v, plan.HintOf(r)))
+		r.Hint = p.manualRollback(v, r.Hint)
 	})
 }
 
@@ -102,14 +102,14 @@ func checkAdminBinary(v view.View, name, version string) error {
 }
 
 func refuseUnavailable(v view.View, name, version, found string) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  found,
 		Needed: "etcd " + version,
 		Hint: advice.Say("set etcd_binary_from and etcd_binary_sha256 to a binary of that version, " +
 			"or etcd_package to a package of it; " +
 			"or copy the binary to the hosts as " + stagedPath(v, name, version)),
-	}.Build()
+	}
 }
 
 // inventoryAllowsVersion requires that the inventory does not specify another version.
@@ -118,11 +118,11 @@ func inventoryAllowsVersion(version string) plan.Safeguard {
 		if v.Wanted.Version == "" || v.Wanted.Version == version {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "the inventory sets etcd_version " + v.Wanted.Version,
 			Needed: "etcd_version " + version + ", or no etcd_version",
 			Hint:   advice.Say(fmt.Sprintf("set etcd_version: %s in %s", version, view.FilesWithVariables(v, varname.Version))),
-		}.Build()
+		}
 	}))
 }
 
@@ -133,12 +133,12 @@ func noKnownBug(to version.Version) plan.Safeguard {
 			return nil
 		}
 		better := to.NewestTested()
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found: fmt.Sprintf("authentication is enabled, "+
 				"and etcd %s allows only root to read the member list (etcd#21516)", to),
 			Needed: "a release without that bug",
 			Hint:   advice.Say("%s", advice.Upgrade(better.String())),
-		}.Build()
+		}
 	}))
 }
 
@@ -155,14 +155,14 @@ func quotaAfterRestart(name string) plan.Safeguard {
 	return plan.Check(safeguard.QuotaAfterRestart, func(v view.View) error {
 		conf := v.LayoutOn(name).Conf
 		if quota, size := guard.QuotaOf(v, name), v.LookAt(name).DBSize; quota > 0 && size > quota {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("the member's configuration sets a quota of %s, "+
 					"but its database size is %s", textfmt.Bytes(quota), textfmt.Bytes(size)),
 				Needed: "a quota above the size of the database",
 				Hint: advice.Say("raise the quota in " + conf + ", or compact and defragment first; " +
 					"otherwise the member raises NOSPACE for the whole cluster when it restarts"),
-			}.Build()
+			}
 		}
 		return view.CheckReadableOn(v, name, conf)
 	})
@@ -227,12 +227,12 @@ func refuseRemovedSettings(name, minor, what string, keys []string, hint advice.
 		hint = advice.Say("first move every client of the v2 API to v3 (Patroni needs a pause: docs/tasks/patroni-v3-api.md), " +
 			"and delete the v2 keys, with which etcd 3.6 does not start; only then ").Join(hint)
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  fmt.Sprintf("%s that etcd %s does not support: %s", what, minor, strings.Join(found, ", ")),
 		Needed: "only settings that the new version supports",
 		Hint:   hint,
-	}.Build()
+	}
 }
 
 // installedVersionStarts requires that the new etcd accepts the configuration of a host that has it already.
@@ -250,7 +250,7 @@ func installedVersionStarts(version, name string) plan.Safeguard {
 // storedMembersMatch requires that the member list in a 3.5 member's backend matches the list that
 // it reports. From 3.6 on, etcd uses the list in the backend.
 func storedMembersMatch(id uint64) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.StoredMembers,
 		Show: show.Shell(shell.Sprintf("etcdctl snapshot save members.db; bbolt get members.db members %s", view.ID(id))),
 		Holds: func(v view.View) error {
@@ -267,24 +267,24 @@ func storedMembersMatch(id uint64) plan.Safeguard {
 			if err == nil {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   h,
 				Found:  err.Error(),
 				Needed: "the same members in the database as in the member list",
 				Hint: advice.Say("once all members run 3.5.32 or newer, run: %s. At startup, ", advice.Restart()).
 					Add("each member writes its own entry to every database and repairs its own database. " +
 						"The upgrade to that release alone corrects only later changes"),
-			}.Build()
+			}
 		},
-	}.Build()
+	}
 }
 
 func refuseUnreadMemberList(h, why string) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   h,
 		Found:  "the member list in the member's database " + why,
 		Needed: "the member list from the member's database",
 		Hint: advice.Say("check that the member answers and that the admin host has room for a snapshot, " +
 			"then run the same command again"),
-	}.Build()
+	}
 }

@@ -207,7 +207,7 @@ func TestUpgradeRefuses(t *testing.T) {
 				}
 				r := g.Refusal(op, procedure.Upgrade{Version: c.to, Down: c.down}, c.safeguard)
 				require.Contains(g.T, r.Error(), c.found)
-				require.True(g.T, r.Show != "", "a refusal says what shows it")
+				require.True(g.T, !r.ShowCommand().IsEmpty(), "a refusal says what shows it")
 			})
 		})
 	}
@@ -239,12 +239,12 @@ func TestUpgradeAfterPromotions(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		trap(g)
 		r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "patch-level")
-		require.Equal(g.T, "first: `upgrade 3.5.37`", r.Hint)
+		require.Equal(g.T, "first: `upgrade 3.5.37`", r.Hint.String())
 		g.Must(procedure.Upgrade{Version: "3.5.35"})
 		// The members that were restarted last missed the updates from those restarted
 		// earlier.
 		r = g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "stored-members")
-		require.Contains(g.T, r.Hint, "restart")
+		require.Contains(g.T, r.Hint.String(), "restart")
 		g.Must(procedure.Restart{Since: time.Now()})
 		g.Must(procedure.Upgrade{Version: "3.6.16"})
 		g.Must(procedure.Upgrade{Version: "3.7.3"})
@@ -334,7 +334,7 @@ func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
 				var refusal *plan.Refusal
 				require.ErrorAs(g.T, err, &refusal, op.Transcript())
 				require.Contains(g.T, refusal.Found, "etcd.service on "+h+" is in a crash loop")
-				require.Contains(g.T, refusal.Show, "journalctl -u etcd")
+				require.Contains(g.T, refusal.Show.String(), "journalctl -u etcd")
 				require.Less(g.T, time.Since(began), 2*time.Minute)
 				require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp)
 				require.ErrorContains(g.T, err, "rolled back on "+h+" (the binary of etcd 3.6.16), and the member serves")
@@ -372,7 +372,7 @@ func TestUpgradeRefusesAClientOfTheV2API(t *testing.T) {
 		g.WithClients(3)
 		g.AddSettings("enable-v2: true", fake.Hosts[:3]...)
 		g.World.Machines[fake.PgHosts[0]].Replace(config.PatroniPath, "etcd3:", "etcd:")
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "clients-accepted").Hint, "keep enable-v2")
+		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "clients-accepted").Hint.String(), "keep enable-v2")
 	})
 }
 
@@ -479,7 +479,7 @@ func TestUpgradeThatCostsTheQuorum(t *testing.T) {
 			g.Settle()
 			g.KillAt(procedure.Upgrade{Version: "3.7.3"}, "copy program /usr/bin/etcd-3.6.16 to /usr/bin/etcd on "+fake.Hosts[n-1])
 			r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16", Down: true}, "quorum")
-			require.Regexp(g.T, `install -m 0755 /usr/bin/etcd-3\.6\.16 /usr/bin/etcd && systemctl restart etcd`, r.Hint)
+			require.Regexp(g.T, `install -m 0755 /usr/bin/etcd-3\.6\.16 /usr/bin/etcd && systemctl restart etcd`, r.Hint.String())
 			g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns")
 			require.Equal(g.T, fake.RunningText("3.6.16", n), g.Running())
 		})

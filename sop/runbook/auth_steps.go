@@ -219,22 +219,22 @@ func loginIsUnused(isAffected func(a *view.AuthState, user string) bool) func(*e
 			})
 			for _, name := range plan.PostgresHosts(v) {
 				if affectsAUser && !v.HostOrZero(name).Reachable() {
-					refusals = append(refusals, plan.RefusalSpec{
+					refusals = append(refusals, &plan.Refusal{
 						Host:   name,
 						Found:  "the host cannot be reached, so it is not known as whom its Patroni logs in",
 						Needed: "no running client that depends on the user or the role",
 						Hint:   advice.Say("bring that host back, and run the same command again"),
-					}.Build())
+					})
 				}
 			}
 			for _, login := range plan.ClientLogins(v) {
 				if isAffected(auth, login.User) && v.HostOrZero(login.Host).RunsClient(login.Client) {
-					refusals = append(refusals, plan.RefusalSpec{
+					refusals = append(refusals, &plan.Refusal{
 						Host:   login.Host,
 						Found:  fmt.Sprintf("the client with the file %s runs, and logs in as %s", login.Path, login.User),
 						Needed: "no running client that depends on the user or the role",
 						Hint:   advice.Say("stop that client, or give it another login"),
-					}.Build())
+					})
 				}
 			}
 			return refusals.OrElse(nil)

@@ -89,11 +89,11 @@ func (p *part) stopSteps(ofStopMember plan.Plan) (steps []plan.Step) {
 func (p *part) stepInBlock(s *Step) plan.Step {
 	stop := p.steps[0]
 	planned := p.planStep(s)
-	planned.Needs = append(planned.Needs, plan.SafeguardSpec{
+	planned.Needs = append(planned.Needs, plan.Safeguard{
 		Name:  safeguard.StaysStopped,
 		Holds: guard.UnitStopped(stop.host),
 		Also:  []string{stop.host},
-	}.Build())
+	})
 	if s.kind == waitStep {
 		planned.Also = []string{stop.host}
 	}

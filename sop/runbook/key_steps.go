@@ -113,12 +113,12 @@ func (e *execution) keysAreUnused(prefix string) plan.Safeguard {
 		if len(leased) == 0 {
 			return err
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "a running client keeps " + plan.JoinFirstFew(leased),
 			Needed: "no key with a lease below " + prefix,
 			Show:   advice.Etcdctl("get", "--prefix", "--keys-only", "--", prefix),
 			Hint:   advice.Say("stop that client, and wait until its keys have expired"),
-		}.Build()
+		}
 	}))
 }
 

@@ -99,12 +99,12 @@ func (r *Runbook) Primary(cluster string) string {
 		if primaries := r.postgresState(v, cluster).Primaries(); len(primaries) == 1 {
 			return primaries, nil
 		}
-		return nil, plan.RefusalSpec{
+		return nil, &plan.Refusal{
 			Safeguard: safeguard.PostgresSound,
 			Found:     "the runbook asks for the primary of " + cluster + ", and its Patronis report none, or several",
 			Needed:    "one primary",
 			Show:      advice.StatusAsRoot(),
-		}.Build()
+		}
 	})[0]
 }
 

@@ -119,12 +119,12 @@ func formatTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04 
 
 // refuse names a member that the earlier run has left stopped, because a refused run does not start it.
 func (e *execution) refuse(found, hint string, commands ...advice.Command) error {
-	spec := plan.RefusalSpec{Safeguard: safeguard.RunbookRecord, Found: found, Hint: advice.Say(hint, commands...)}
+	spec := plan.Refusal{Safeguard: safeguard.RunbookRecord, Found: found, Hint: advice.Say(hint, commands...)}
 	hasStopped := e.found != nil && e.found.Stopped != "" && e.isSameCluster(e.first)
 	if hasStopped && !view.MemberStateOn(e.first, e.found.Stopped).Alive {
 		spec.Found += ". That run has left etcd stopped on " + e.found.Stopped + ", and each of these ways starts it"
 	}
-	return spec.Build()
+	return &spec
 }
 
 // commandLine is the command that continues this run.

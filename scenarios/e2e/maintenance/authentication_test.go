@@ -46,7 +46,7 @@ func TestAuthRefuses(t *testing.T) {
 			g.Known, g.Logins = nil, who.name == reader
 			for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Restart: true, Since: now}} {
 				r := g.Refused(t, p, "auth", who.Option, labtest.Waiving("spare"))
-				require.Contains(t, r.Hint, "ETCDCTL_USER")
+				require.Contains(t, r.Hint.String(), "ETCDCTL_USER")
 				require.NotContains(t, r.Text(), labtest.Password)
 			}
 		})
@@ -81,7 +81,7 @@ func TestStatusNeedsRootsLogin(t *testing.T) {
 					_, err = labtest.Run(t, rg, snapshot, login)
 					refusal, isRefused := errors.AsType[*plan.Refusal](err)
 					require.True(t, isRefused, err)
-					require.Contains(t, refusal.Hint, "etcd_root_password")
+					require.Contains(t, refusal.Hint.String(), "etcd_root_password")
 				}
 			}
 			row("Needs action: credentials-missing", func(*rig.Operator) {})

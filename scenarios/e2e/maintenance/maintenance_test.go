@@ -54,7 +54,7 @@ func TestFullDatabase(t *testing.T) {
 	labtest.Eventually(t, "an alarm is raised", func() bool { return len(labtest.Observe(t, rig).Alarms()) > 0 })
 	labtest.Chain(t, "the alarm stays while its cause does", func(t *testing.T) {
 		r := g.Refused(t, procedure.DisarmAlarm{}, "alarm-cause")
-		require.Contains(t, r.Hint, "compact", "which of its two ways goes first is for the share in use to say")
+		require.Contains(t, r.Hint.String(), "compact", "which of its two ways goes first is for the share in use to say")
 		report := procedure.AlarmsOf(labtest.Observe(t, rig))
 		require.NotEmpty(t, report.Alarms)
 		require.Equal(t, "NOSPACE", report.Alarms[0].Kind)
@@ -83,8 +83,8 @@ func TestFullDatabase(t *testing.T) {
 		})
 		g.Known = nil
 		r := g.Refused(t, procedure.DisarmAlarm{}, "alarm-cause")
-		require.Contains(t, r.Hint, "defrag", "the file is as large as it was")
-		require.Contains(t, r.Hint, "release the unused space")
+		require.Contains(t, r.Hint.String(), "defrag", "the file is as large as it was")
+		require.Contains(t, r.Hint.String(), "release the unused space")
 	})
 	labtest.Chain(t, "defragment", func(t *testing.T) {
 		last := labtest.Leader(t, labtest.Observe(t, rig))
@@ -162,7 +162,7 @@ func TestLargeDataIsCompared(t *testing.T) {
 		})
 	}
 	p := procedure.ReplaceMember{Old: h12, New: h13, Stamp: plan.Stamp(time.Now())}
-	require.Contains(t, g.Refused(t, p, "data-compared").Hint, "compact")
+	require.Contains(t, g.Refused(t, p, "data-compared").Hint.String(), "compact")
 	labtest.MustRun(t, rig, procedure.Compact{Revision: revision})
 	require.Equal(t, []string{h10, h11, h13}, labtest.Voters(labtest.MustRun(t, rig, p).View))
 	labtest.RequireConsistent(t, rig)

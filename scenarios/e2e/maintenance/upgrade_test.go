@@ -76,7 +76,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		t.Parallel()
 		rig := promoted(t, "ours")
 		r := labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "patch-level")
-		require.Equal(t, "first: `upgrade 3.5.37`", r.Hint)
+		require.Equal(t, "first: `upgrade 3.5.37`", r.Hint.String())
 		labtest.MustRun(t, rig, labtest.Upgrade("3.5.37"))
 		runAll(t, rig, "3.5.37")
 
@@ -85,7 +85,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		// after its own start.
 		r = labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "stored-members")
 		require.Contains(t, r.Found, "as a learner, although it was promoted")
-		require.Contains(t, r.Hint, "restart")
+		require.Contains(t, r.Hint.String(), "restart")
 		labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
 		labtest.MustRun(t, rig, labtest.Upgrade("3.6.18"))
 		runAll(t, rig, "3.6.18")

@@ -110,7 +110,7 @@ func TestRemoveTheDead(t *testing.T) {
 		labtest.Eventually(t, "its etcd stops for good", func() bool { return !labtest.UnitOf(t, rig, h13).Runs() })
 		require.Equal(t, []string{h10, h11}, labtest.Voters(labtest.Observe(t, rig)))
 		r := g.Refused(t, procedure.AddMember{Host: h13}, "blank-host")
-		require.Contains(t, r.Hint, "purgeHost "+h13)
+		require.Contains(t, r.Hint.String(), "purgeHost "+h13)
 		labtest.MustRun(t, rig, procedure.PurgeHost{Host: h13})
 		f := labtest.Facts(t, rig, h13)
 		require.False(t, f.Units[config.UnitName].Runs())

@@ -66,7 +66,7 @@ func TestSafeguardTable(t *testing.T) {
 			{no, no, "etcd_clean"},
 		} {
 			r := g.Refused(t, procedure.DestroyCluster{Clean: c.clean, Safeguard: c.safeguard, Stamp: stamp}, c.by)
-			require.Contains(t, r.Hint, "for one run")
+			require.Contains(t, r.Hint.String(), "for one run")
 		}
 	}
 
@@ -147,7 +147,7 @@ func TestSafeguardTable(t *testing.T) {
 			require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(rg.Lab.Root(h12), aside))))
 		})
 		r := g.Refused(t, procedure.AddMember{Host: h13}, "blank-host")
-		require.Contains(t, r.Hint, "purgeHost "+h13)
+		require.Contains(t, r.Hint.String(), "purgeHost "+h13)
 		require.NotContains(t, r.Found, view.ID(id))
 		labtest.MustRun(t, rg, procedure.PurgeHost{Host: h13})
 		g.Known = nil

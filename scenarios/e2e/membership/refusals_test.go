@@ -168,7 +168,7 @@ func TestRefusedInventories(t *testing.T) {
 		path = o.Site.Inventory
 		unwritable(t, filepath.Dir(path), func() {
 			r := g.Refused(t, procedure.AddMember{Host: h13}, "inventory-writable", same)
-			require.Contains(t, r.Hint, "-inventory=patch")
+			require.Contains(t, r.Hint.String(), "-inventory=patch")
 			g.Refused(t, labtest.Remove(h12), "inventory-writable", same, labtest.Waiving("spare"))
 			// The inventory need not be writable if editing is turned off.
 			o.Site.Edit = "none"
@@ -192,7 +192,7 @@ func TestRefusedInventories(t *testing.T) {
 		none := func(o *rig.Operator) { o.Site.PKI = pki.Dir(t.TempDir()) }
 		g.Refused(t, procedure.AddMember{Host: h13}, "ca", none)
 		r := g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", none)
-		require.Contains(t, r.Hint, "files/pki")
+		require.Contains(t, r.Hint.String(), "files/pki")
 	})
 	labtest.Chain(t, "another CA in files/pki", func(t *testing.T) {
 		dir := pki.Dir(t.TempDir())
@@ -283,10 +283,10 @@ func TestRefusedVotes(t *testing.T) {
 	g.Change(func() { labtest.Crash(t, rig, h12) })
 
 	r := g.Refused(t, procedure.AddMember{Host: h13}, "votes", labtest.Waiving("voters-answer"))
-	require.Contains(t, r.Hint, "removeMember "+h12)
+	require.Contains(t, r.Hint.String(), "removeMember "+h12)
 	for _, living := range []string{h10, h11} {
 		r := g.Refused(t, labtest.Remove(living), "votes", labtest.Waiving("spare", "voters-answer"))
-		require.Contains(t, r.Hint, "removeMember "+h12)
+		require.Contains(t, r.Hint.String(), "removeMember "+h12)
 	}
 	g.Refused(t, procedure.Restart{Since: time.Now()}, "voters-answer")
 
@@ -306,7 +306,7 @@ func TestRefusedVotes(t *testing.T) {
 	require.Len(t, last, 1)
 	r = g.Refused(t, labtest.Remove(last[0]), "votes", labtest.Waiving("spare"))
 	require.Contains(t, r.Found, "last")
-	require.Contains(t, r.Hint, "destroyCluster")
+	require.Contains(t, r.Hint.String(), "destroyCluster")
 }
 
 // occupy starts another process that listens on a port of a host.
@@ -377,8 +377,8 @@ func TestPending(t *testing.T) {
 		for _, p := range []plan.Procedure{procedure.AddMember{Host: h14}, labtest.Remove(h12), procedure.Restart{Since: time.Now()}} {
 			r := g.Refused(t, p, "nothing-pending", labtest.Waiving("inventory-agrees"))
 			require.Equal(t, h13, r.Host)
-			require.Contains(t, r.Hint, "removeMember "+h13)
-			require.Contains(t, r.Hint, "addMember "+h13)
+			require.Contains(t, r.Hint.String(), "removeMember "+h13)
+			require.Contains(t, r.Hint.String(), "addMember "+h13)
 		}
 	}
 	labtest.Chain(t, "learner that has not started", func(t *testing.T) {
@@ -499,7 +499,7 @@ func TestAlarms(t *testing.T) {
 		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Restart: true, Since: now}} {
 			r := g.Refused(t, p, "no-alarm", labtest.Waiving("spare"))
 			require.Contains(t, r.Found, "NOSPACE")
-			require.Contains(t, r.Hint, "disarm")
+			require.Contains(t, r.Hint.String(), "disarm")
 		}
 	})
 	labtest.Chain(t, "full again as soon as it is disarmed", func(t *testing.T) {

@@ -52,8 +52,8 @@ func TestProceduresLeaveTheOtherMemberOnAWitnessAlone(t *testing.T) {
 	add := procedure.AddMember{Host: labtest.Host11 + "," + witness}
 
 	refusal := labtest.RefusedBy(t, rig, procedure.AddMember{Host: witness}, "blank-host")
-	require.Contains(t, refusal.Hint, "etcd_systemd_unit")
-	require.NotContains(t, refusal.Hint, "purgeHost")
+	require.Contains(t, refusal.Hint.String(), "etcd_systemd_unit")
+	require.NotContains(t, refusal.Hint.String(), "purgeHost")
 
 	setWitnessVariables(t, rig, witnessWithoutTLSFiles)
 	refusal = labtest.RefusedBy(t, rig, add, "shared-host")

@@ -485,8 +485,8 @@ func (g *Rig) Refused(op *Operator, p plan.Procedure, name string) *plan.Refusal
 	var r *plan.Refusal
 	require.ErrorAs(g.T, err, &r, "%s\n%s", p, op.Transcript())
 	require.Equal(g.T, name, r.Safeguard, "%v", err)
-	require.True(g.T, r.Hint != "" || name == safeguard.Consent, "a refusal says what to do: %+v", r)
-	CheckHint(g.T, plan.HintOf(r))
+	require.True(g.T, !r.Hint.IsEmpty() || name == safeguard.Consent, "a refusal says what to do: %+v", r)
+	CheckHint(g.T, r.Hint)
 	return r
 }
 

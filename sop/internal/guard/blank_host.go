@@ -18,7 +18,7 @@ import (
 // HostIsBlank requires that no etcd runs on the host of a new member and that its ports are
 // free. Its data directory may contain only what the pending member of this cluster wrote.
 func HostIsBlank(name string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.BlankHost,
 		Show: show.OnHost("systemctl status %s; ss -ltnp; ls -A %s", show.Unit(), show.DataDir()),
 		Holds: OnHost(name, func(v view.View, facts host.Facts) error {
@@ -34,7 +34,7 @@ func HostIsBlank(name string) plan.Safeguard {
 				h.hidden,
 			)
 		}),
-	}.Build()
+	}
 }
 
 // A joiningHost is the host of a new member.
@@ -66,14 +66,14 @@ func (h joiningHost) checkNoLostData() error {
 	if !h.entry.Started() || mayHaveWAL || h.unit.Runs() {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: h.name,
 		Found: fmt.Sprintf("member %s has run on this host before, and its data is missing",
 			view.ID(h.entry.ID)),
 		Needed: "the member's own data, or a new member in its place",
 		Hint: advice.Say("%s, then %s: a member that restarts without its raft log corrupts the cluster",
 			advice.RemoveMember(h.name), advice.AddMember(h.name)),
-	}.Build()
+	}
 }
 
 func (h joiningHost) checkDirectories() (first error) {
@@ -108,12 +108,12 @@ func (h joiningHost) isFailedFirstStart(d host.Dir) bool {
 }
 
 func (h joiningHost) refuseUnreadable(path string, d host.Dir) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   h.name,
 		Found:  fmt.Sprintf("%s cannot be read: %s", path, d.Problem),
 		Needed: "a readable data directory",
 		Hint:   advice.Say("check the directory and its disk, then run the same command again"),
-	}.Build()
+	}
 }
 
 func (h joiningHost) refuseDataOf(owner view.Identity, path string) error {
@@ -128,13 +128,13 @@ func (h joiningHost) refuseDataOf(owner view.Identity, path string) error {
 	case h.isUsedByOtherMember(path):
 		hint = advice.Say("that member is in use; ").Join(ownInstallationHint(h.v, h.name))
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: h.name,
 		Found: fmt.Sprintf("%s contains the data of member %s of cluster %s",
 			path, view.ID(owner.Member), view.ID(owner.Cluster)),
 		Needed: "an empty data directory",
 		Hint:   hint,
-	}.Build()
+	}
 }
 
 // isUsedByOtherMember reports whether another cluster's data belongs to a member that serves, or has a unit of its own.
@@ -149,13 +149,13 @@ func (h joiningHost) refuseOtherFiles(path string, d host.Dir) error {
 	if isUnrelatedDir(d) {
 		hint = advice.Say("move these files elsewhere, or set etcd_data for this host to another directory")
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   h.name,
 		Found:  fmt.Sprintf("%s is not empty: %s", path, strings.Join(DirEntries(d), ", ")),
 		Needed: "an empty data directory",
 		Hint:   hint,
 		Show:   advice.RunOnHost(h.name, shell.Join("ls", "-A", path)),
-	}.Build()
+	}
 }
 
 func (h joiningHost) checkNoOtherEtcd() error {
@@ -169,13 +169,13 @@ func (h joiningHost) checkUnitStopped() error {
 	if !h.unit.Runs() {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   h.name,
 		Found:  fmt.Sprintf("%s is %s on this host (pid %d)", h.v.UnitName(h.name), h.unit.Active, h.unit.PID),
 		Needed: "no running etcd on the new host",
 		Hint: advice.Say("check whether the host belongs to another cluster; if its etcd is not needed, "+
 			"stop it on that host with %s and run the same command again", show.Systemctl(h.v, h.name, "stop")),
-	}.Build()
+	}
 }
 
 func (h joiningHost) checkPortsFree() error {
@@ -185,12 +185,12 @@ func (h joiningHost) checkPortsFree() error {
 			if h.v.IsSharedHost(h.name) {
 				hint = ownInstallationHint(h.v, h.name)
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   h.name,
 				Found:  fmt.Sprintf("port %d is in use by %s (address already in use)", port, by),
 				Needed: "free client and peer ports",
 				Hint:   hint,
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -201,11 +201,11 @@ func (h joiningHost) checkNothingAnswers() error {
 	if !l.Answers() {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: h.name,
 		Found: fmt.Sprintf("member %s of cluster %s answers on this host",
 			view.ID(l.MemberID), view.ID(l.ClusterID)),
 		Needed: "no running etcd on the new host",
 		Hint:   advice.Say("choose another host, or stop that etcd if it is not needed and run the same command again"),
-	}.Build()
+	}
 }

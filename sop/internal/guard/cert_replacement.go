@@ -56,12 +56,12 @@ func (r CertReplacement) check(v view.View) error {
 		return r.refuseIssuer(v, p)
 	}
 	if lost := cmp.Or(r.checkNames(v, old), r.checkUsages(v, old)); lost != nil {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   p.Host,
 			Found:  fmt.Sprintf("the new certificate cannot replace %s: %v", p.Cert, lost),
 			Needed: "a certificate with the names and usages that are in use",
 			Hint:   advice.Say("have the certificate issued again, with the names and usages of the present one"),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -181,13 +181,13 @@ func (r CertReplacement) refuseIssuer(v view.View, model view.KeyPair) error {
 		hint = hint.Add(fmt.Sprintf(", and save it as files/pki/etcd/%s.crt, with its key as %[1]s.key if that is new. "+
 			"files/pki/ca/ca.crt must contain that CA", r.Pair.FileName(v)))
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: r.Pair.Host,
 		Found: fmt.Sprintf("%s on %s is from the CA %q, and the new certificate would be from another CA, %q",
 			model.Cert, model.Host, present.CommonName, issuer.CommonName),
 		Needed: "a certificate from the same CA, because a client may trust no other",
 		Hint:   hint,
-	}.Build()
+	}
 }
 
 func (r CertReplacement) checkNames(v view.View, old *x509.Certificate) error {

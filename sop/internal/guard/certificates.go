@@ -52,13 +52,13 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 					if p.CheckCert(v, crt.Content, ca.Content, 0) == nil {
 						hint = advice.Say("renew the certificate: %s", advice.Run(advice.TargetRotateCerts))
 					}
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:  name,
 						Found: err.Error(),
 						Needed: "a certificate that is signed by the cluster's " +
 							"CA and does not expire soon",
 						Hint: hint,
-					}.Build())
+					})
 				}
 			}
 		}
@@ -74,15 +74,15 @@ func SameCA() plan.Safeguard {
 		case !v.LayoutOn(view.AnyHost).TLS:
 			return nil
 		case v.Admin.CAProblem != "":
-			return plan.RefusalSpec{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki",
-				Hint: advice.Say("correct the files, or copy files/pki from the admin host that created the cluster")}.Build()
+			return &plan.Refusal{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki",
+				Hint: advice.Say("correct the files, or copy files/pki from the admin host that created the cluster")}
 		case v.Admin.CA == "":
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  "there is no CA in files/pki next to the inventory",
 				Needed: "the CA that signed the members' certificates",
 				Hint: advice.Say("copy files/pki from the admin host that created the cluster; " +
 					"the members would reject certificates from a new CA"),
-			}.Build()
+			}
 		}
 		var hidden error
 		for _, m := range v.Voters() {
@@ -121,12 +121,12 @@ func CheckCAOn(v view.View, name string) error {
 	}
 	// The host may trust other CAs too, for example during a CA rotation.
 	if !v.TrustsCA(f.Content) {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  "the member does not trust the CA in files/pki",
 			Needed: "the same CA on all members and in files/pki",
 			Hint:   advice.Say("copy files/pki from the admin host that created the cluster"),
-		}.Build()
+		}
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func CertificatesProvided(names ...string) plan.Safeguard {
 		if !v.Admin.External || !v.LayoutOn(view.AnyHost).TLS {
 			return nil
 		}
-		var r plan.RefusalSpec
+		var r plan.Refusal
 		var found []string
 		var missing []view.KeyPair
 		for _, name := range names {
@@ -174,7 +174,7 @@ func CertificatesProvided(names ...string) plan.Safeguard {
 			"valid for server and client authentication and signed by " +
 			"the CA in files/pki/ca/ca.crt"
 		r.Hint = advice.Say("have the certificates signed by the CA; if its key was in files/pki, restore files/pki/ca/ca.key")
-		return r.Build()
+		return &r
 	})
 }
 
@@ -193,7 +193,7 @@ func CertNamesFree(names ...string) plan.Safeguard {
 				continue
 			}
 			if err := pki.Taken(old, pki.Leaf{Name: member, Host: view.HostOfURL(v.ClientURL(name))}); err != nil {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("the new member would be named %s, "+
 						"but files/pki/etcd/%s.crt already exists: %v",
@@ -202,7 +202,7 @@ func CertNamesFree(names ...string) plan.Safeguard {
 					Hint: advice.Say(fmt.Sprintf("give the host a different etcd_seq; or, "+
 						"if the former member is permanently gone, "+
 						"move files/pki/etcd/%s.* elsewhere", member)),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -261,21 +261,21 @@ func CertsIssued(h string) plan.Condition {
 func CanSignLocally() plan.Safeguard {
 	return plan.Check(safeguard.CAKey, func(v view.View) error {
 		if v.Admin.External {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  "the CA's key is not in files/pki, so certificates are signed externally",
 				Needed: "the CA's key",
 				Hint: advice.Say("put renewed certificates from the CA into files/pki/etcd; " +
 					"a run that is no dry run writes the signing requests for them"),
-			}.Build()
+			}
 		}
 		if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && ends.Sub(v.Taken) < MinCertValidity {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("the CA expires at %s, and new certificates would expire with it",
 					ends.Format(time.RFC3339)),
 				Needed: "a CA that is valid for at least 30 more days",
 				Hint: advice.Say("rotate the CA: %s, then -ca=sign, then -ca=retire",
 					advice.RotateCA(view.Trust)),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -289,11 +289,11 @@ func CASignedMember() plan.Safeguard {
 		if v.IsOwnCAInUse() && v.Taken.Before(pki.NotAfter(v.Admin.Signer)) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "files/pki has no valid CA that signed the certificate of any member",
 			Needed: "the cluster's CA in files/pki",
 			Hint:   advice.Say("copy files/pki from the admin host that created the cluster"),
-		}.Build()
+		}
 	}
 	return s
 }

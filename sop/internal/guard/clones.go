@@ -25,27 +25,27 @@ func NoClones(v view.View) []plan.Safeguard {
 func CheckNoClones(v view.View) error {
 	const needed = "hosts that have moved, and have left no copy behind"
 	if twins := view.HostsWithSameMember(v); twins != nil {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  strings.Join(twins, " and ") + " have the data of the same member, so one of them is a clone",
 			Needed: needed,
 			Hint:   advice.Say("stop etcd on the clone, and replace it by the right host in the inventory"),
-		}.Build()
+		}
 	}
 	if found := etcdAtOldAddress(v); found != "" {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  found,
 			Needed: needed,
 			Hint: advice.Say("if that is the real member, put its address back into the inventory; " +
 				"if it is a leftover copy, stop and disable etcd on it"),
-		}.Build()
+		}
 	}
 	if name := patroniAtOldAddresses(v); name != "" {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  "Patroni on " + name + " lists the old addresses, and still sees its leader key in an etcd",
 			Needed: needed,
 			Hint: advice.Say("if the addresses have changed within the last minute, try again; " +
 				"otherwise find the etcd that Patroni uses, and put its hosts into the inventory"),
-		}.Build()
+		}
 	}
 	return nil
 }

@@ -25,13 +25,13 @@ func EveryVoterAnswers(except ...string) plan.Safeguard {
 				if mayBeServing(v, h) {
 					hint = mayBeServingHint(h)
 				}
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host: h,
 					Found: fmt.Sprintf("voter %s on %s does not answer: %s",
 						view.ID(m.ID), h, textfmt.FirstLine(v.LookOf(m.ID).Problem)),
 					Needed: "an answer from every voter",
 					Hint:   hint,
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(nil)
@@ -54,7 +54,7 @@ func mayBeServingHint(name string) advice.Text {
 
 // QuorumHolds requires that a quorum has just confirmed the member list.
 func QuorumHolds() plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.Quorum, Passing: plan.Electing,
+	return plan.Safeguard{Name: safeguard.Quorum, Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			if v.Linear && v.Votes().HasQuorum() {
 				return nil
@@ -71,21 +71,21 @@ func QuorumHolds() plan.Safeguard {
 						v.HostOf(m)))
 				}
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list",
 					n.Alive(), n.Voters),
 				Needed:    fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
 				Hint:      hint.Add("; the membership cannot be changed without a quorum"),
 				Permanent: !n.HasQuorum(), // otherwise a leader is about to be elected
-			}.Build()
-		}}.Build()
+			}
+		}}
 }
 
 // OneCluster requires that all members have the same cluster ID, and that they agree on the
 // leader and the term in two observations. Members on the hosts in except may be partitioned
 // from the others.
 func OneCluster(except ...string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.OneCluster,
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {
@@ -100,7 +100,7 @@ func OneCluster(except ...string) plan.Safeguard {
 							"remove the host from the inventory, then run %s",
 							advice.Etcdctl("member", "remove", view.ID(m.ID)), advice.ReloadConfig())
 					}
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host: l.Host,
 						Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
 							"belong to %s (cluster ID mismatch)",
@@ -108,7 +108,7 @@ func OneCluster(except ...string) plan.Safeguard {
 						Needed:    "one cluster ID on all endpoints",
 						Hint:      hint,
 						Permanent: true,
-					}.Build()
+					}
 				}
 			}
 			if err := checkNoSeparateCluster(v, except); err != nil {
@@ -116,46 +116,46 @@ func OneCluster(except ...string) plan.Safeguard {
 			}
 			for _, m := range v.Voters() {
 				if h := v.HostOf(m); !slices.Contains(except, h) && v.IsPartitioned(m) {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host: h,
 						Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
 							"it is partitioned from them", h),
 						Needed: "the same leader on all voters",
 						Hint: advice.Say("check its peer port and its log: %s; or remove it first: %s",
 							advice.RunOnHost(h, shell.Join("journalctl", "-u", v.UnitName(h))), advice.RemoveMember(h)),
-					}.Build()
+					}
 				}
 			}
 			if l, ok := v.Leader(); ok && !v.Alive(l) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: v.HostOf(l),
 					Found: "the other members report this member as their leader, " +
 						"but it does not answer the admin host",
 					Needed: "a leader that answers",
 					Hint: advice.Say("if its client port cannot be reached from here, add -tunnel; "+
 						"if it serves no clients, stop it: %s", advice.StopMember(v.HostOf(l))),
-				}.Build()
+				}
 			}
 			if err := view.CheckLeaderAgreed(v, except...); err != nil {
 				return err
 			}
 			return checkNoElection(v)
 		},
-	}.Build()
+	}
 }
 
 // checkNoSeparateCluster refuses if a host of the inventory or of a member leads another cluster with the same ID.
 func checkNoSeparateCluster(v view.View, except []string) error {
 	for _, l := range v.Looks {
 		if l.LeadsSeparateCluster() && !slices.Contains(except, l.Host) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   l.Host,
 				Found:  l.Endpoint + " leads a separate cluster with the same cluster ID, as after force-new-cluster",
 				Needed: "one cluster",
 				Hint: advice.Say("if that is a copy for another purpose, take its host out of the inventory; "+
 					"to compare the data: %s", advice.StatusAsRoot()),
 				Permanent: true,
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -190,21 +190,21 @@ func ClusterIDAsRecorded() plan.Safeguard {
 			return nil // created by a restore from this admin host that was interrupted before it recorded the ID
 		}
 		if was := v.Admin.ClusterID; was != 0 && v.Exists() && was != v.ClusterID() {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("the cluster ID is %s, but the ID recorded for this inventory is %s",
 					view.ID(v.ClusterID()), view.ID(was)),
 				Needed: "the same cluster as before",
 				Hint: advice.Say("check that this is the right inventory. " +
 					"Inventories in the same directory share the recorded cluster ID, " +
 					"so give each its own directory"),
-			}.Build()
+			}
 		}
 		if why := v.LostHistoryEvidence(); why != "" {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  "the cluster has the recorded ID, but has lost writes: " + why,
 				Needed: "the same cluster as before",
 				Hint:   advice.Say("to compare the copies of the data: %s", advice.StatusAsRoot()),
-			}.Build()
+			}
 		}
 		return nil
 	}))
@@ -212,7 +212,7 @@ func ClusterIDAsRecorded() plan.Safeguard {
 
 // SameMemberList requires that every voter reports the same member list.
 func SameMemberList(except ...string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.SameList,
 		Passing: plan.Looking,
 		Holds: func(v view.View) error {
@@ -222,27 +222,27 @@ func SameMemberList(except ...string) plan.Safeguard {
 					continue // it may be partitioned, which may be the reason for its removal
 				}
 				if l.Denied != "" {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   h,
 						Found:  "the member denies access to the member list: " + l.Denied,
 						Needed: "an etcd user that is allowed to read the member list",
 						Hint:   advice.Say(CredentialsHint(v)),
-					}.Build()
+					}
 				}
 				if !slices.EqualFunc(l.Members, v.Members, equalMember) {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   h,
 						Found:  fmt.Sprintf("the member list on %s differs from that of the other members", h),
 						Needed: "equal lists on all members",
 						Hint: advice.Say("the cause may be a zombie member or a promotion that was not persisted (etcd " +
 							"issues 20967, 19557); " +
 							"compare the lists and find the cause before you change the membership"),
-					}.Build()
+					}
 				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 func equalMember(a, b view.Member) bool {
@@ -260,21 +260,21 @@ func SameMinorVersion() plan.Safeguard {
 				continue
 			}
 			if l.Downgrading {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   l.Host,
 					Found:  "a downgrade is in progress",
 					Needed: "no downgrade in progress",
 					Hint: advice.Say("to finish it: %s; to return to the newer version: %s",
 						advice.Downgrade("VERSION"), advice.Upgrade("VERSION")),
-				}.Build())
+				})
 			}
 			if first.Version != "" && view.MinorVersion(l.Version) != view.MinorVersion(first.Version) {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   l.Host,
 					Found:  fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
 					Needed: "one minor version on all members",
 					Hint:   advice.Say("finish the upgrade first: %s", advice.Upgrade("VERSION")),
-				}.Build())
+				})
 			}
 			if first.Version == "" {
 				first = l
@@ -289,13 +289,13 @@ func CredentialsValid() plan.Safeguard {
 	return plan.Check(safeguard.Auth, func(v view.View) error {
 		for _, l := range v.Looks {
 			if l.Denied != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:  l.Host,
 					Found: "the member rejects the request: " + l.Denied,
 					Needed: "the credentials of etcd's root user, " +
 						"because authentication is enabled",
 					Hint: advice.Say(CredentialsHint(v)),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -310,33 +310,33 @@ func RefuseNoCluster(v view.View, hint advice.Text) error {
 		return plan.AsRefusal(v, auth, err)
 	}
 	if m, hasMoved := view.MoveOf(v); hasMoved {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Quorum,
 			Found:     DescribeMove(m),
 			Hint:      advice.Say(MoveHint(v, m)),
-		}.Build()
+		}
 	}
 	if outsiders := view.Outsiders(v); len(outsiders) > 0 {
 		other := view.HostOfURL(outsiders[0].Endpoint)
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Quorum,
 			Found:     fmt.Sprintf("no etcd member answers on the hosts of the inventory, only an etcd on %s", other),
 			Hint: advice.Say("that etcd may be a copy, even if it has the same cluster ID. If the cluster has moved there, "+
 				"list its members in "+v.Inventory.Path+"; ").Add("otherwise see %s", advice.Status()),
-		}.Build()
+		}
 	}
 	if host, how := OnlyOnLocalhost(v); host != "" {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.Quorum, Host: host,
 			Found: fmt.Sprintf("no etcd member answers: etcd on %s listens only on localhost", host),
 			Hint:  advice.Say(how),
-		}.Build()
+		}
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Safeguard: safeguard.Quorum,
 		Found:     fmt.Sprintf("no etcd member answers%s", ColonSuffix(FirstMemberError(v))),
 		Hint:      hint,
-	}.Build()
+	}
 }
 
 // FirstMemberError returns the error of the first member that does not respond. The cause may be on the
@@ -359,13 +359,13 @@ func clocksAgreeWithin(most time.Duration) plan.Safeguard {
 		var all plan.RefusalList
 		for _, h := range v.Hosts {
 			if h.Reachable() && h.Skew.Abs() > most {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host: h.Name,
 					Found: fmt.Sprintf("its clock differs from the admin host's by %v",
 						h.Skew.Round(time.Millisecond)),
 					Needed: "a difference of at most " + most.String(),
 					Hint:   advice.Say("set up time synchronization (NTP) on both hosts"),
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(nil)

@@ -87,10 +87,10 @@ func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
 
 // DirBelongsToEtcd requires that a directory is etcd's, before it is emptied or given to etcd's user.
 func DirBelongsToEtcd(name, dir string) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.EtcdDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
+	return plan.Safeguard{Name: safeguard.EtcdDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
 		Holds: func(v view.View) error {
 			d := v.HostOrZero(name).Facts.Dirs[dir]
-			r := plan.RefusalSpec{Host: name, Needed: "a directory that only etcd uses"}
+			r := plan.Refusal{Host: name, Needed: "a directory that only etcd uses"}
 			switch {
 			case isUnrelatedDir(d):
 				r.Found = fmt.Sprintf("%s has no etcd data, but other files: %s", dir, listOtherFiles(d))
@@ -113,8 +113,8 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 			default:
 				return nil
 			}
-			return r.Build()
-		}}.Build()
+			return &r
+		}}
 }
 
 // isOtherClustersUnit reports whether a host's unit has neither this cluster's peer port nor its data.
@@ -157,21 +157,21 @@ func isSetAside(dir string) bool { return strings.HasPrefix(path.Base(dir), host
 
 // onlyEtcdData requires that a data directory is not shared with other files.
 func onlyEtcdData(name, dir string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SharedDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SharedDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
 		Holds: func(v view.View) error {
 			d := v.HostOrZero(name).Facts.Dirs[dir]
 			isEtcds := member.HoldsData(d) || isSetAside(dir) // etcd-directory refuses any other
 			if !isEtcds || len(member.OtherFiles(d)) == 0 {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("%s would be emptied, and has other files beside etcd's data: %s",
 					dir, listOtherFiles(d)),
 				Needed: "a directory that only etcd uses",
 				Hint:   advice.Say("move these files elsewhere, then run the same command again"),
-			}.Build()
-		}}.Build())
+			}
+		}})
 }
 
 // DataDirWarnings are for a member that is to be removed: its data is not where the
@@ -220,12 +220,12 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	if spec.Name == "" || len(lost) == 0 {
 		return nil
 	}
-	r := plan.RefusalSpec{
+	r := &plan.Refusal{
 		Host:   name,
 		Found:  "once etcd is stopped and disabled, this host no longer shows how it is installed",
 		Needed: "an installation that can be found again after an interruption",
 		Hint:   advice.Say("add to the inventory: " + strings.Join(lost, ", ")),
-	}.Build()
+	}
 	s := plan.Check(safeguard.KnownLayout, func(view.View) error { return r })
 	return []plan.Safeguard{s}
 }
@@ -244,16 +244,16 @@ func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 	if !v.Spec(name).IsSet(varname.Conf) || isEmptyOrEtcds || isUsedByUnit {
 		return nil
 	}
-	r := plan.RefusalSpec{
+	r := &plan.Refusal{
 		Host:   name,
 		Found:  "etcd_conf names " + file + ", which has no setting of etcd",
 		Needed: "a configuration of etcd at that path, or no file",
 		Hint:   advice.Say("correct or remove etcd_conf in the inventory"),
-	}.Build()
-	s := plan.SafeguardSpec{
+	}
+	s := plan.Safeguard{
 		Name:  safeguard.KnownLayout,
 		Show:  show.OnHost("less %s", show.Word(file)),
 		Holds: func(view.View) error { return r },
-	}.Build()
+	}
 	return []plan.Safeguard{s}
 }

@@ -108,7 +108,7 @@ func TestUnitOfAnotherClusterIsLeftAlone(t *testing.T) {
 		require.NoError(g.T, g.Operator().Site.StateDir().ForgetCluster())
 		g.Beside("group_vars/etcd.yml", "etcd_peer_port: 2480\netcd_data: /data/second\n")
 		g.Waive = []string{"absent-peers"}
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.PurgeCluster{Since: time.Now()}, "inventory-agrees").Hint, "second cluster")
+		require.Contains(g.T, g.Refusal(g.Operator(), procedure.PurgeCluster{Since: time.Now()}, "inventory-agrees").Hint.String(), "second cluster")
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 // DefaultClusterUnused requires that no client has written to the view.DefaultCluster on a host. With
 // afterStop, its files must have been read after etcd stopped, so that no write can follow.
 func DefaultClusterUnused(name string, afterStop bool) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.BlankHost, Show: show.OnHost("etcdctl get '' --prefix --keys-only"), Ports: true,
+	return plan.Safeguard{Name: safeguard.BlankHost, Show: show.OnHost("etcdctl get '' --prefix --keys-only"), Ports: true,
 		Holds: OnHost(name, func(v view.View, _ host.Facts) error {
 			c, exists := v.DefaultClusterOn(name)
 			switch {
@@ -28,7 +28,7 @@ func DefaultClusterUnused(name string, afterStop bool) plan.Safeguard {
 				return fmt.Errorf("the files of etcd on %s have not been read since it stopped", name)
 			}
 			return nil
-		})}.Build()
+		})}
 }
 
 func describeUse(c view.DefaultCluster) string {
@@ -43,13 +43,13 @@ func refuseDefaultCluster(v view.View, name string, c view.DefaultCluster) error
 	}
 	disable := shell.Join("systemctl", "disable", "--now", unit)
 	vacate := shell.Join("mv", c.Dir, "/var/lib/etcd.old")
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  describeUse(c),
 		Needed: "a host without etcd data",
 		Hint: advice.Say("if that data is needed, ").Join(keep).
 			Add("; otherwise run: %s", advice.RunOnHost(name, shell.And(disable, vacate))),
-	}.Build()
+	}
 }
 
 // CheckNoUsedCluster refuses a host whose default cluster may have data.

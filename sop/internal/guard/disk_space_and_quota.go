@@ -21,11 +21,11 @@ import (
 func NoAlarm() plan.Safeguard {
 	return plan.Check(safeguard.NoAlarm, func(v view.View) error {
 		if a := v.Alarms(); len(a) > 0 {
-			return plan.RefusalSpec{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
+			return &plan.Refusal{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
 				Hint: advice.Say("for NOSPACE, run %s, then %s, then %s; for CORRUPT, "+
 					"first find the corrupt member: %s",
 					advice.Run(advice.TargetCompact), advice.Run(advice.TargetDefrag),
-					advice.Run(advice.TargetAlarmDisarm), advice.Status())}.Build()
+					advice.Run(advice.TargetAlarmDisarm), advice.Status())}
 		}
 		return nil
 	})
@@ -48,13 +48,13 @@ func QuotaHasHeadroom() plan.Safeguard {
 				}
 			}
 			if l.Answers() && IsNearQuota(l.DBSize, quota) {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   l.Host,
 					Found:  fmt.Sprintf("the database uses %d bytes of its quota of %d", l.DBSize, quota),
 					Needed: "at most 80% of the quota in use",
 					Hint: advice.Say("free space first: %s, then %s",
 						advice.Compact(), advice.Run(advice.TargetDefrag)),
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(hidden)
@@ -106,12 +106,12 @@ func CheckFreeSpace(v view.View, name string, room map[string]int64, found, told
 			return &view.Hidden{Host: name, Path: path}
 		}
 		if d.FreeBytes < room[path] {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  fmt.Sprintf("%s are free for %s%s", textfmt.Bytes(d.FreeBytes), path, found),
 				Needed: textfmt.Bytes(room[path]) + ": " + told,
 				Hint:   advice.Say("free disk space on the host, or move the directory to a larger disk"),
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func QuotaFits(name string) plan.Safeguard {
 			}
 			switch {
 			case said && sizeLimit(quota) > sizeLimit(asked):
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("the inventory gives the new member a quota of %d bytes, "+
 						"but the member on %s has %d",
@@ -146,16 +146,16 @@ func QuotaFits(name string) plan.Safeguard {
 					Needed: "a quota at least as large as that of the existing members",
 					Hint: advice.Say("correct etcd_quota_backend_bytes; " +
 						"a smaller quota raises NOSPACE for the whole cluster"),
-				}.Build()
+				}
 			case sizeLimit(quota) > sizeLimit(would) || l.DBSize > sizeLimit(would):
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("the new member would get a quota of %d bytes; "+
 						"the member on %s has a quota of %d and a database of %d bytes", would, h, quota, l.DBSize),
 					Needed: "a quota at least as large as that of the existing members",
 					Hint: advice.Say("set etcd_quota_backend_bytes in the inventory; " +
 						"no readable etcd.conf of a member sets a larger quota"),
-				}.Build()
+				}
 			}
 		}
 		return hidden

@@ -146,12 +146,12 @@ func EditedSettingsFile(a plan.EditSettings, v view.View) (host.WriteFile, setti
 	f := v.HostOrZero(a.Host).Facts.Files[l.Conf]
 	w := host.WriteFile{Path: l.Conf, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
 	fail := func(format string, args ...any) (host.WriteFile, settings.Values, error) {
-		return w, nil, plan.RefusalSpec{
+		return w, nil, &plan.Refusal{
 			Host:   a.Host,
 			Found:  fmt.Sprintf(format, args...),
 			Needed: "settings that can be edited in " + l.Conf,
 			Hint:   advice.Say("change it by hand on " + a.Host + ", then run the same command again"),
-		}.Build()
+		}
 	}
 	before, changes, err := a.Changes(v)
 	if err != nil {

@@ -52,12 +52,12 @@ func CheckPeersAllowed(v view.View, name string, c settings.Config) error {
 			continue
 		}
 		if err := CheckPeerNames(c.Values, cert); err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  fmt.Sprintf("etcd would reject the member on %s: %v", v.HostOf(m), err),
 				Needed: "a member that accepts the other voters",
 				Hint:   advice.Say("correct that setting, then run the same command again"),
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -86,7 +86,7 @@ func checkQuotaFits(v view.View, name string, c settings.Config) error {
 	if writesHaveStopped || isUnchanged {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Needed: "a quota above the database size",
 		Hint: advice.Say("correct it in " + cmp.Or(c.Sources[plan.QuotaSetting], "its configuration") +
@@ -94,7 +94,7 @@ func checkQuotaFits(v view.View, name string, c settings.Config) error {
 		Found: fmt.Sprintf("%s would be %s, and the database size is %s; "+
 			"the cluster would raise NOSPACE and reject writes",
 			plan.QuotaSetting, textfmt.Bytes(quota), textfmt.Bytes(size)),
-	}.Build()
+	}
 }
 
 // databaseSize returns the size of a member's database. That of a stopped member is about as large as the others'.
@@ -141,11 +141,11 @@ func checkClientURLKept(v view.View, name string, c settings.Config) error {
 	if !isDiscoverableNow || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Needed: "a member that clients can discover",
 		Hint:   advice.Say("correct that setting, or run %s", advice.RepairMember(name)),
 		Found: fmt.Sprintf("%s would be %s, so the member list would no longer have %s",
 			key, textfmt.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ",")),
-	}.Build()
+	}
 }

@@ -18,13 +18,13 @@ func SameHash() plan.Safeguard {
 		members := view.RunningCopies(v)
 		for i, c := range members {
 			if others := copies.Conflicting(c, members[:i]); len(others) > 0 {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   c.Host,
 					Found:  copies.Compare(c, others[0]).Why + ": the data is corrupt on at least one of them",
 					Needed: "the same data on all members",
 					Hint: advice.Say("find the corrupt member before any data is copied from it: %s",
 						advice.StatusAsRoot()),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -84,12 +84,12 @@ func CheckHashesComparable(v view.View, voters []view.Member) error {
 		default:
 			why = "its hash covers different revisions than those of the other voters"
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   v.HostOf(m),
 			Found:  "it is unknown whether the voters have the same data: " + why,
 			Needed: "the same hash on all voters, at the same compacted revision",
 			Hint:   hint,
-		}.Build()
+		}
 	}
 	return nil
 }

@@ -22,13 +22,13 @@ func HostsReachable(names ...string) plan.Safeguard {
 	return plan.Check(safeguard.Reachable, func(v view.View) error {
 		for _, name := range names {
 			if h, ok := v.Host(name); !ok || !h.Reachable() {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  name + " cannot be reached: " + h.Problem,
 					Needed: "SSH access to the host",
 					Hint: advice.Say(view.AccessAdvice(h, "check that the host is up and accepts SSH logins") +
 						", then run the same command again"),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -63,13 +63,13 @@ func NoProxy(name string) plan.Safeguard {
 		for _, e := range facts.Units[v.UnitName(name)].Env {
 			key, _, _ := strings.Cut(e, "=")
 			if k := strings.ToUpper(key); k == "HTTP_PROXY" || k == "HTTPS_PROXY" || k == "ALL_PROXY" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  "the systemd unit sets " + key,
 					Needed: "no proxy between members",
 					Hint: advice.Say("remove the variable from the unit or its drop-in; to find it: %s",
 						advice.RunOnHost(name, shell.Join("systemctl", "cat", v.UnitName(name)))),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -81,7 +81,7 @@ func NoProxy(name string) plan.Safeguard {
 func NotManagedByKubeadm() plan.Safeguard {
 	return plan.Check(safeguard.NoKubeadm, func(v view.View) error {
 		refuse := func(name, found string) error {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "etcd on this host is managed by kubeadm: " + found,
 				Needed: "an etcd that runs as a systemd service",
@@ -89,7 +89,7 @@ func NotManagedByKubeadm() plan.Safeguard {
 					"Remove one with kubeadm reset, on its host. "+
 					"Remove one that is down with etcdctl, by its ID in: %s. status and snapshot work with kubeadm",
 					advice.Etcdctl("member", "list")),
-			}.Build()
+			}
 		}
 		var hidden error
 		for _, h := range v.Hosts {
@@ -158,11 +158,11 @@ func IsReachableFromPeers(v view.View, name string) bool {
 // refuseClosedPeerPort refuses a host that cannot connect to the peer port at an address.
 func refuseClosedPeerPort(name, address, problem string) error {
 	peer, port, _ := net.SplitHostPort(address)
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  fmt.Sprintf("the host cannot reach %s: %s", address, problem),
 		Show:   advice.RunOnHost(name, shell.Sprintf("nc -z %s %s", peer, port)),
 		Needed: "peer ports that are open in both directions",
 		Hint:   advice.Say("open the peer port in the firewall, then run the same command again"),
-	}.Build()
+	}
 }

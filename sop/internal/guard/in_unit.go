@@ -22,11 +22,11 @@ func NotOutsideUnit(name string) plan.Condition {
 // RunsInUnit requires that a stop or a restart of the unit reaches the member.
 func RunsInUnit(name string) plan.Safeguard {
 	return plan.Check(safeguard.InUnit, func(v view.View) error {
-		return plan.RefusalSpec{
+		return plan.Refusal{
 			Host:   name,
 			Needed: "a member that systemd can stop",
 			Hint: advice.Say("end that process on its host while the other voters serve, and then run %s",
 				advice.Run(advice.TargetStartMember, name)),
-		}.BuildFor(NotOutsideUnit(name)(v))
+		}.For(NotOutsideUnit(name)(v))
 	})
 }

@@ -29,12 +29,12 @@ func InventoryAgrees(except ...string) plan.Safeguard {
 		if len(parts) == 0 {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  strings.Join(parts, "; "),
 			Needed: "an inventory that lists exactly the cluster's members",
 			Hint: advice.Say("if this is an outdated copy of the inventory, edit " + v.Inventory.Path +
 				"; if an earlier addMember or removeMember is unfinished, run it again"),
-		}.Build()
+		}
 	}))
 }
 
@@ -59,11 +59,11 @@ func InventoryDrift(v view.View, except ...string) (missing, extra []string) {
 func InventoryWritable() plan.Safeguard {
 	return plan.Check(safeguard.InventoryWritable, func(v view.View) error {
 		if v.Inventory.Unwrites != "" {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  v.Inventory.Unwrites,
 				Needed: "an inventory that can be edited",
 				Hint:   advice.Say("make the file writable, or use -inventory=patch or -inventory=none"),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -73,11 +73,11 @@ func InventoryWritable() plan.Safeguard {
 func InventoryValid() plan.Safeguard {
 	return plan.Check(safeguard.InventorySound, func(v view.View) error {
 		if len(v.Inventory.Faults) > 0 {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  strings.Join(v.Inventory.Faults, "\n"),
 				Needed: "an inventory without errors",
 				Hint:   advice.Say("correct those lines of " + v.Inventory.Path + ", or of the file that an error names"),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -89,12 +89,12 @@ func UnknownValues(traits plan.ProcedureTraits, v view.View) error {
 	if traits.OnlySaves || len(v.Inventory.UnresolvedValues) == 0 {
 		return nil
 	}
-	return plan.AsRefusal(v, InventoryValid(), plan.RefusalSpec{
+	return plan.AsRefusal(v, InventoryValid(), &plan.Refusal{
 		Found:  strings.Join(v.Inventory.UnresolvedValues, "\n"),
 		Show:   advice.Run(advice.TargetInventoryCheck),
 		Needed: "an inventory whose files and values can all be resolved",
 		Hint:   advice.Say("follow the advice in parentheses, then run the same command again"),
-	}.Build())
+	})
 }
 
 // WithInventorySafeguards adds to a plan what the state of the inventory asks for.
@@ -156,13 +156,13 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 		if len(pending) == 0 || !needsSamePorts {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  strings.Join(view.DescribeChanges(pending), "; "),
 			Needed: "an inventory with the members' ports",
 			Hint: advice.Say("roll the change out with %s, or take it back in ", advice.RollOut()).
 				Add(v.Inventory.Path +
 					". A second cluster on these hosts needs its own etcd_systemd_unit, etcd_conf and etcd_data"),
-		}.Build()
+		}
 	})
 }
 
@@ -170,7 +170,7 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 // only a unit of its own. Such an inventory has not been used with this cluster, and gives a member two
 // other ports, and another data directory or name.
 func notSecondCluster() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.RememberedCluster,
 		Show: show.Shell("etcdctl member list"),
 		Holds: func(v view.View) error {
@@ -189,15 +189,15 @@ func notSecondCluster() plan.Safeguard {
 			if isKnownCluster || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("this inventory has not been used with cluster %s, and may describe another one: %s",
 					view.ID(v.ClusterID()), strings.Join(view.DescribeChanges(pending), "; ")),
 				Needed: "an inventory that is known to be this cluster's",
 				Hint: advice.Say("a second cluster needs its own etcd_systemd_unit and etcd_conf; " +
 					"if this is the right cluster, change one port at a time, or add -waive=remembered-cluster"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 // SpareHosts returns the hosts of the inventory that have no member, and no sign of one. An inventory
@@ -235,11 +235,11 @@ func clientsKnown() plan.Safeguard {
 		if len(found) == 0 {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  strings.Join(found, "\n"),
 			Needed: "an inventory that shows every client of etcd",
 			Hint:   advice.Say("follow the advice in parentheses, then run the same command again"),
-		}.Build()
+		}
 	}))
 }
 
@@ -249,12 +249,12 @@ func sudoWorks(names []string) plan.Safeguard {
 		var all plan.RefusalList
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 			if h := v.HostOrZero(name); h.LacksSudo {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   name,
 					Found:  h.Problem,
 					Needed: "root privileges on the host",
 					Hint:   advice.Say(view.SudoHint),
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(nil)

@@ -100,11 +100,11 @@ func LearnerNotStuck(name string) plan.Condition {
 // member list guarantees that: etcd promotes a learner that was stopped after it had caught
 // up.
 func LearnerInSync(name string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.LearnerAlive,
 		Passing: plan.Electing,
 		Holds:   LearnerCaughtUp(name),
-	}.Build()
+	}
 }
 
 // PeerPortReachable requires that the voters reach the new member's peer port, on which it is
@@ -124,12 +124,12 @@ func PeerPortReachable(name string) plan.Safeguard {
 			reached = reached || asked
 		}
 		if !reached {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "the new member's peer port could not be tested, because no voter's host is reachable",
 				Needed: "at least one voter's host that can connect to the port",
 				Hint:   advice.Say("restore SSH access to a voter's host, then run the same command again"),
-			}.Build()
+			}
 		}
 		return nil
 	})

@@ -40,13 +40,13 @@ func CheckListenersOpen(v view.View, name string, c settings.Config) error {
 	for _, l := range listenersOf(v, name, c) {
 		for _, key := range []string{l.tlsPrefix + "cert-file", l.tlsPrefix + "key-file"} {
 			if l.needsTLSFiles(c) && c.Values[key] == "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  fmt.Sprintf("etcd would not start with %s and no %s", l, key),
 					Needed: "a certificate and a key for each https URL",
 					Hint: advice.Say("correct the member's settings, or etcd_scheme in the inventory; " +
 						"to convert a cluster from HTTP to TLS, see docs/tasks/turn-on-tls.md"),
-				}.Build()
+				}
 			}
 		}
 		if i := slices.IndexFunc(l.URLs, isForeign); i >= 0 && !isProven(v, name, c, l.Key) {
@@ -62,13 +62,13 @@ func CheckListenersOpen(v view.View, name string, c settings.Config) error {
 		}
 		worksNow := isProven(v, name, c, a.Key) && isProven(v, name, c, all[j].Key)
 		if !worksNow {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Needed: "listen URLs that do not overlap",
 				Hint:   advice.Say("correct " + a.Key + ", then run the same command again"),
 				Found: fmt.Sprintf("etcd would not start with %s in %s: %s in %s needs the same port",
 					a.URL, a.Key, all[j].URL, all[j].Key),
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -84,9 +84,9 @@ func checkListenersReachable(v view.View, name string, c settings.Config) error 
 		ca := l.tlsPrefix + "trusted-ca-file"
 		verifiesOthers := l.needsTLSFiles(c) && (l.tlsPrefix != "" || c.Values["client-cert-auth"] == "true")
 		if verifiesOthers && c.Values[ca] == "" && !isProven(v, name, c, ca) {
-			return plan.RefusalSpec{Host: name, Found: "without " + ca + ", etcd would trust only the system's CAs",
+			return &plan.Refusal{Host: name, Found: "without " + ca + ", etcd would trust only the system's CAs",
 				Needed: "a member that trusts the cluster's CA",
-				Hint:   advice.Say("set " + ca + " on " + name + ", then run the same command again; the member is still running")}.Build()
+				Hint:   advice.Say("set " + ca + " on " + name + ", then run the same command again; the member is still running")}
 		}
 		if !l.KeepsServing(v) {
 			return l.refusal(name, fmt.Sprintf("with %s, etcd would no longer answer at %s", l, l.Expected))
@@ -96,6 +96,6 @@ func checkListenersReachable(v view.View, name string, c settings.Config) error 
 }
 
 func (l listener) refusal(name, found string) error {
-	return plan.RefusalSpec{Host: name, Found: found, Needed: "a listener for " + l.Expected,
-		Hint: advice.Say("correct " + l.Key + " on " + name + ", then run the same command again; the member is still running")}.Build()
+	return &plan.Refusal{Host: name, Found: found, Needed: "a listener for " + l.Expected,
+		Hint: advice.Say("correct " + l.Key + " on " + name + ", then run the same command again; the member is still running")}
 }

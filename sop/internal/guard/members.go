@@ -19,12 +19,12 @@ import (
 func NotLeader(id uint64) plan.Safeguard {
 	return plan.Check(safeguard.LeaderHandedOver, func(v view.View) error {
 		if l, ok := v.Leader(); ok && l.ID == id && len(v.Voters()) > 1 {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   v.HostOf(l),
 				Found:  "this member is the leader",
 				Needed: "another member as the leader",
 				Hint:   advice.Say("run the same command again"),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -48,13 +48,13 @@ func NoMemberOnHost(name string) plan.Safeguard {
 				"etcd_peer_port and etcd_scheme must match the URL in the member list; "+
 				"if the member's URL is the wrong one: %s", RemoveCommand(v, m))
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: name,
 			Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s",
 				view.ID(m.ID), view.ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
 			Needed: "a host without a member",
 			Hint:   hint,
-		}.Build()
+		}
 	})
 }
 
@@ -80,21 +80,21 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.OwnData, OnHost(name, func(v view.View, facts host.Facts) error {
 		own := v.OwnClusterID()
 		if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("a member of cluster %s answers on this host, but this is cluster %s",
 					view.ID(l.ClusterID), view.ID(own)),
 				Needed: "a host of this cluster",
 				Hint:   advice.Say(hint),
-			}.Build()
+			}
 		}
 		if c, exists := v.DefaultClusterOn(name); exists && c.Written { // it may have our ID
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  describeUse(c),
 				Needed: "data of this cluster",
 				Hint:   advice.Say(hint),
-			}.Build()
+			}
 		}
 		head := view.WALHead(facts, v.Spec(name))
 		if len(head) == 0 {
@@ -104,32 +104,32 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 			if hidden != nil || v.LookAt(name).Answers() || !isActive {
 				return hidden
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s",
 					strings.Join(view.DataDirs(v.Spec(name)), " or ")),
 				Needed: "a member of this cluster on the host, or no etcd at all",
 				Hint:   advice.Say(hint),
 				Show:   show.OnHost("systemctl status %s; ss -ltnp", show.Unit()).On(v, name),
-			}.Build()
+			}
 		}
 		who, err := view.Identify(head)
 		if err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "the WAL on this host does not show which cluster it belongs to: " + err.Error(),
 				Needed: "data of this cluster",
 				Hint:   advice.Say("if you are sure that the data is of this cluster, add -waive=own-data"),
-			}.Build()
+			}
 		}
 		if who.Cluster != own {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s",
 					view.ID(who.Cluster), view.ID(own)),
 				Needed: "data of this cluster",
 				Hint:   advice.Say(hint),
-			}.Build()
+			}
 		}
 		return nil
 	})))
@@ -137,7 +137,7 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 
 // EtcdStopped checks that etcd is stopped, so that no data is moved while a process uses it.
 func EtcdStopped(name string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.Stopped,
 		Passing: plan.Looking,
 		Ports:   true,
@@ -157,7 +157,7 @@ func EtcdStopped(name string) plan.Safeguard {
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // HasMemberData requires that the host has the data of a current member of this cluster.
@@ -186,13 +186,13 @@ func HasMemberData(name string) plan.Safeguard {
 		default:
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  found,
 			Needed: "the member's own data",
 			Hint: advice.Say("if the data disk is not mounted, mount it; " +
 				"otherwise status shows how to rebuild the member"),
-		}.Build()
+		}
 	})
 }
 

@@ -18,11 +18,11 @@ func NotElsewhere() plan.Safeguard {
 		if !hasMoved {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  DescribeMove(m),
 			Needed: "a cluster that no longer exists",
 			Hint:   advice.Say(MoveHint(v, m) + "; if that cluster is gone, or these hosts are to get a second one: -waive=moved-away"),
-		}.Build()
+		}
 	}))
 }
 

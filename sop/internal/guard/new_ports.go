@@ -86,7 +86,7 @@ func connectedClientHosts(v view.View) (names []string) {
 func RefuseBlockedRoutes(v view.View, blocked []Route) *plan.Refusal {
 	first := blocked[0]
 	name, port, _ := net.SplitHostPort(first.Address())
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Found:  "a firewall probably blocks " + describeRoutes(blocked),
 		Needed: "open peer ports between the members, and a client port that is open for etcdrill and the clients",
 		Show: advice.Command{
@@ -95,7 +95,7 @@ func RefuseBlockedRoutes(v view.View, blocked []Route) *plan.Refusal {
 			Connects: first.From == "",
 		},
 		Hint: openingAdvice(v, blocked),
-	}.Build()
+	}
 }
 
 // describeRoutes names each address once, with the hosts that cannot reach it.

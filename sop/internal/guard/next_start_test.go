@@ -239,7 +239,7 @@ func TestTrialOfSettings(t *testing.T) {
 			err := guard.CheckSettingsTrial(Voters(1).View(), A, EtcdVersion, c.tried)
 			RequireError(t, c.found, err)
 			for _, refusal := range plan.RefusalsIn(err) {
-				require.Contains(t, refusal.Hint, c.hint)
+				require.Contains(t, refusal.Hint.String(), c.hint)
 			}
 		})
 	}

@@ -67,10 +67,10 @@ func CheckLeadersDistinct(v view.View) error {
 	if hosts == nil {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Found:     strings.Join(hosts, ", ") + " are separate clusters with the same cluster ID and member ID",
 		Needed:    "one cluster",
 		Hint:      advice.Say("to choose which one to keep: %s", advice.StatusAsRoot()),
 		Permanent: true,
-	}.Build()
+	}
 }

@@ -39,7 +39,7 @@ func CanListen(v view.View, a plan.Install) []plan.Safeguard {
 			continue
 		}
 		address := view.HostOfURL(listener.URL)
-		refusal := plan.RefusalSpec{
+		refusal := plan.Refusal{
 			Host: a.Host,
 			Found: fmt.Sprintf("etcd would listen on %s, but no interface of the host has that address "+
 				"(cannot assign requested address); the host has %s",
@@ -53,8 +53,8 @@ func CanListen(v view.View, a plan.Install) []plan.Safeguard {
 	return nil
 }
 
-func refuseAddress(refusal plan.RefusalSpec) plan.Safeguard {
-	return plan.Waivable(plan.Check(safeguard.OwnAddress, func(view.View) error { return refusal.Build() }))
+func refuseAddress(refusal plan.Refusal) plan.Safeguard {
+	return plan.Waivable(plan.Check(safeguard.OwnAddress, func(view.View) error { return &refusal }))
 }
 
 // BindTrial has etcd bind all addresses of a member that is to join, as peer URLs. etcd then exits at a
@@ -96,7 +96,7 @@ func BindResult(t host.Tried) TrialResult {
 
 // FailedBind returns the safeguard that refuses a host whose BindTrial has failed.
 func FailedBind(name string, failed TrialResult) plan.Safeguard {
-	return refuseAddress(plan.RefusalSpec{
+	return refuseAddress(plan.Refusal{
 		Host:   name,
 		Found:  fmt.Sprintf("in a trial start, etcd cannot bind an address of the new member: %q", failed.Found),
 		Needed: "a host on which etcd can listen as the other members do",

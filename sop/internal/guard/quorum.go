@@ -27,21 +27,21 @@ func NothingPending(except ...string) plan.Safeguard {
 				what = "unstarted voter"
 			}
 			if !HasStandardPeerURL(v, m) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: h,
 					Found: fmt.Sprintf("%s has not finished joining, and the peer URL of that host should be %s",
 						DescribeMembers([]view.Member{m}), v.PeerURL(h)),
 					Needed: "one membership change at a time",
 					Hint:   advice.Say("remove it with: %s", RemoveCommand(v, m)),
-				}.Build()
+				}
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   h,
 				Found:  fmt.Sprintf("%s %s on %s has not finished joining", what, view.ID(m.ID), h),
 				Needed: "one membership change at a time",
 				Hint: advice.Say("to finish adding it: %s; to cancel: %s",
 					advice.AddMember(h), advice.RemoveMember(h)),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -57,13 +57,13 @@ func CanPromote(name string) plan.Safeguard {
 		if n.Promote() != view.NoQuorum {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found: fmt.Sprintf("%d of %d voters are down; if the new member failed too, "+
 				"a cluster of %d voters would have %d available and need %d",
 				n.Dead, n.Voters, n.Voters+1, n.Alive(), view.Quorum(n.Voters+1)),
 			Needed: "enough available voters for a quorum of the larger cluster",
 			Hint:   advice.Say("bring back the members that are down; otherwise, ").Join(deadVotersHint(v)),
-		}.Build()
+		}
 	})
 }
 
@@ -96,13 +96,13 @@ func CanRestart(name string) plan.Safeguard {
 		if n.Restart() != view.NoQuorum {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: name,
 			Found: fmt.Sprintf("%d of %d voters are down; restarting this one would lose the quorum",
 				n.Dead, n.Voters),
 			Needed: "a quorum without the member that restarts",
 			Hint:   advice.Say("first bring back the member that is down; to see how: %s", advice.Status()),
-		}.Build()
+		}
 	})
 }
 
@@ -119,12 +119,12 @@ func KeepsQuorum(names ...string) plan.Safeguard {
 		if !mayServe || after >= quorum || after == before {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  fmt.Sprintf("%d of %d voters would be left", after, v.ClusterSize()),
 			Needed: fmt.Sprintf("%d running voters", quorum),
 			Hint: advice.Say("stop fewer members, or start the stopped ones first; "+
 				"to stop the whole cluster for a planned outage: %s", advice.Run(advice.TargetStopCluster)),
-		}.Build()
+		}
 	})
 }
 
@@ -161,7 +161,7 @@ func SettledToAdd() plan.Safeguard {
 }
 
 func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.Settled,
 		Passing: plan.Settling,
 		Holds: func(v view.View) error {
@@ -170,7 +170,7 @@ func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
 			}
 			return votersUpFor(plan.HealthInterval + plan.SettledMargin)(v)
 		},
-	}.Build()
+	}
 }
 
 // settledVoters returns the voters that have been up and connected to the leader for etcd's
@@ -206,7 +206,7 @@ const maxVoterLag = 10 * plan.MaxLag
 // VotersKeepUp requires that no living voter is far behind the leader or stalled, because a
 // slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
 func VotersKeepUp(except ...string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.VotersKeepUp,
 		Passing: plan.Settling,
 		Holds: func(v view.View) error {
@@ -229,7 +229,7 @@ func VotersKeepUp(except ...string) plan.Safeguard {
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // IsStalled reports whether a responding member has applied no entry since the previous

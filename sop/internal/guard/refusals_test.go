@@ -272,7 +272,7 @@ func TestRefusals(t *testing.T) {
 				}
 				r := g.Refusal(g.Operator(), c.procedure(g), c.safeguard)
 				require.Contains(g.T, r.Found, c.found)
-				require.True(g.T, r.Show != "" || r.Hint != "", "%+v", r)
+				require.True(g.T, !r.ShowCommand().IsEmpty() || !r.Hint.IsEmpty(), "%+v", r)
 				require.NotContains(g.T, r.Error(), "%!", "a format that went wrong")
 			})
 		})
@@ -434,7 +434,7 @@ func TestPendingVoterGoesOn(t *testing.T) {
 			require.NoError(g.T, err)
 			e.Learner = false
 			p := procedure.AddMember{Host: fake.Hosts[3]}
-			require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[4]}, "nothing-pending").Hint, p.String())
+			require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[4]}, "nothing-pending").Hint.String(), p.String())
 			g.Must(p)
 			require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 			g.ReferencesName(1, 2, 3, 4)
@@ -638,7 +638,7 @@ func TestSafeguardTable(t *testing.T) {
 				default:
 					r := g.Refusal(op, p, c.outcome)
 					require.Empty(g.T, op.Consent, "nobody is asked for what is forbidden")
-					require.NotEmpty(g.T, r.Hint)
+					require.NotEmpty(g.T, r.Hint.String())
 				}
 			})
 		})
@@ -727,7 +727,7 @@ func TestSecondCA(t *testing.T) {
 		require.NoError(t, os.Rename(g.Dir+"/files", g.Dir+"/elsewhere"))
 		r := g.Refusal(g.Operator(), g.Create(), "ca")
 		require.Contains(t, r.Found, config.InfraCAPath)
-		require.Contains(t, r.Hint, "copy files/pki from")
+		require.Contains(t, r.Hint.String(), "copy files/pki from")
 		require.NoError(t, os.Rename(g.Dir+"/elsewhere", g.Dir+"/files"))
 		g.Must(g.Create())
 	})
@@ -758,8 +758,8 @@ func TestHints(t *testing.T) {
 				_, err := op.Do(p)
 				var r *plan.Refusal
 				require.ErrorAs(g.T, err, &r)
-				require.Contains(g.T, r.Hint, "-tunnel", p)
-				require.NotContains(g.T, r.Hint, "removeMember", p)
+				require.Contains(g.T, r.Hint.String(), "-tunnel", p)
+				require.NotContains(g.T, r.Hint.String(), "removeMember", p)
 			}
 		})
 	})
@@ -771,7 +771,7 @@ func TestHints(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[1]}, fake.To(4, 5, 6)} {
-				require.Contains(g.T, g.Refusal(g.Operator(), p, "quorum").Hint, "systemctl enable --now", p)
+				require.Contains(g.T, g.Refusal(g.Operator(), p, "quorum").Hint.String(), "systemctl enable --now", p)
 			}
 		})
 	})
@@ -791,7 +791,7 @@ func TestHints(t *testing.T) {
 			g.UpWith()
 			g.Etcd().DBSize = 7 << 30
 			g.Waste(2<<30, fake.Hosts[:3]...)
-			require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "quota-headroom").Hint, "defrag")
+			require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "quota-headroom").Hint.String(), "defrag")
 			g.Must(procedure.Defragment{})
 			require.Len(g.T, g.Did("defrag"), 3)
 		})
@@ -802,10 +802,10 @@ func TestHints(t *testing.T) {
 			g.UpWith()
 			g.KillAtNth(procedure.Upgrade{Version: "3.5.16", Down: true}, "restart etcd", 2)
 			r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "patch-level")
-			require.Equal(g.T, "first: `upgrade 3.5.37 -downgrade`", r.Hint)
+			require.Equal(g.T, "first: `upgrade 3.5.37 -downgrade`", r.Hint.String())
 			r = g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13", Down: true}, "not-newer")
 			require.Contains(g.T, r.Found, "the oldest member runs 3.5.16")
-			require.Equal(g.T, "first: `upgrade 3.6.16`", g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13"}, "not-older").Hint)
+			require.Equal(g.T, "first: `upgrade 3.6.16`", g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13"}, "not-older").Hint.String())
 			g.Must(procedure.Upgrade{Version: "3.5.35", Down: true})
 			g.Must(procedure.Upgrade{Version: "3.6.16"})
 			require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())

@@ -18,12 +18,12 @@ func CanRemove(id uint64) plan.Safeguard {
 		}
 		n := v.Votes()
 		if n.Voters == 1 {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   v.HostOf(m),
 				Found:  "this member is the last voter",
 				Needed: "at least one remaining voter",
 				Hint:   advice.Say("to take the cluster down: %s", advice.Run(advice.TargetDestroyCluster)),
-			}.Build()
+			}
 		}
 		verdict := n.RemoveLiving()
 		left := view.Votes{Voters: n.Voters - 1, Dead: n.Dead}
@@ -34,13 +34,13 @@ func CanRemove(id uint64) plan.Safeguard {
 		if verdict != view.NoQuorum {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: v.HostOf(m),
 			Found: fmt.Sprintf("%d of %d voters are down; after the removal %d of %d would be "+
 				"available, and a quorum needs %d", n.Dead, n.Voters, left.Alive(), left.Voters, view.Quorum(left.Voters)),
 			Needed: "a quorum before and after the removal",
 			Hint:   advice.Say("bring back the members that are down; otherwise, ").Join(deadVotersHint(v)),
-		}.Build()
+		}
 	})
 }
 
@@ -55,23 +55,23 @@ func KeepsFailureTolerance(id uint64) plan.Safeguard {
 		remaining := plan.WorkingVoters(v, v.HostOf(m))
 		tolerance := view.FailureTolerance(remaining, plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1))
 		if n.RemoveLiving() == view.Allowed && tolerance == 0 { // below 0, safeguard votes refuses
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   v.HostOf(m),
 				Found:  "links between the remaining voters are broken, so the cluster would tolerate no failure",
 				Needed: "a cluster that still tolerates one failure",
 				Hint:   advice.Say("repair the links first, or add -waive=spare; to see them: %s", advice.Status()),
-			}.Build()
+			}
 		}
 		if n.RemoveLiving() != view.NoSpare {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host: v.HostOf(m),
 			Found: fmt.Sprintf("with %d voters left, %d of them available, the cluster would tolerate no failure",
 				n.Voters-1, n.Alive()-1),
 			Needed: "a cluster that still tolerates one failure",
 			Hint:   advice.Say("add a member first: %s, or add -waive=spare", advice.AddMember("HOST")),
-		}.Build()
+		}
 	}))
 }
 

@@ -70,11 +70,11 @@ func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 		line = show.OnHost("systemctl cat %s", show.Unit())
 		needed, fault = "a unit that systemd can start", "that on "+name
 	}
-	return []plan.Safeguard{plan.Waivable(plan.SafeguardSpec{Name: safeguard.SettingsReadable, Show: line,
+	return []plan.Safeguard{plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable, Show: line,
 		Holds: func(view.View) error {
-			return plan.RefusalSpec{Host: name, Found: tried.SettingsError, Needed: needed,
-				Hint: advice.Say("correct " + fault + ", then run the same command again; the member is still running")}.Build()
-		}}.Build())}
+			return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: needed,
+				Hint: advice.Say("correct " + fault + ", then run the same command again; the member is still running")}
+		}})}
 }
 
 // providesFiles reports whether a step gives a host a file, a directory, a program or its unit.

@@ -26,7 +26,7 @@ func allHold(safeguards func(view.View) []plan.Safeguard) plan.Condition {
 func hintOf(s plan.Safeguard) plan.Condition {
 	return func(v view.View) error {
 		if refusals := plan.RefusalsIn(s.Holds(v)); len(refusals) > 0 {
-			return errors.New(refusals[0].Hint)
+			return errors.New(refusals[0].Hint.String())
 		}
 		return nil
 	}

@@ -15,12 +15,12 @@ func machinesDistinct(pl plan.Plan) plan.Safeguard {
 	return plan.Check(safeguard.ValidHosts, func(v view.View) error {
 		for _, name := range newMemberHosts(pl) {
 			if other := secondName(v, name); other != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  name + " and " + other + " are the same machine",
 					Needed: "a machine of its own for each member",
 					Hint:   advice.Say("use only one of these names, or correct ansible_host in " + v.Inventory.Path),
-				}.Build()
+				}
 			}
 		}
 		return nil

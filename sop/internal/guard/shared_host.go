@@ -79,13 +79,13 @@ func otherMemberUnits(v view.View, name string) (units []string) {
 }
 
 func refuseReboot(name string, otherUnits []string) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  "a reboot also stops the member of another cluster in " + strings.Join(otherUnits, ", "),
 		Needed: "a cluster that keeps its quorum without that member",
 		Hint: advice.Say("run status with that cluster's inventory; if one more voter may fail, add -waive=" +
 			safeguard.OnHost(safeguard.SharedHost, name)),
-	}.Build()
+	}
 }
 
 // partsChangedBy returns the unit, files and directories of another member that an action changes.
@@ -115,13 +115,13 @@ func refuseSharedParts(v view.View, name string, other member.Installation, part
 		hint = advice.Say(fmt.Sprintf("give one of the members its own copy, and name that in its unit or configuration; "+
 			"or, if the change suits both, add -waive=%s", safeguard.OnHost(safeguard.SharedHost, name)))
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: name,
 		Found: fmt.Sprintf("the plan changes what the member of another cluster in %s uses: %s",
 			other.Unit, strings.Join(parts, ", ")),
 		Needed: "a unit, files and directories that only this cluster's member uses",
 		Hint:   hint,
-	}.Build()
+	}
 }
 
 // checkPortsAreInInventory refuses ports that only the files of a former member show. Once the host is
@@ -133,12 +133,12 @@ func checkPortsAreInInventory(v view.View, name string) error {
 	if !lacksPeerPort && !lacksClientPort {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  "the host has a member of another cluster too, and the inventory does not have the ports of the new one",
 		Needed: "an inventory that tells the members on this host apart",
 		Hint:   ownInstallationHint(v, name),
-	}.Build()
+	}
 }
 
 // ownInstallationHint says how a new member can share a host with that of another cluster.

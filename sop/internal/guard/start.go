@@ -136,38 +136,38 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 				hint = hint.Add("; this removes it and applies the inventory's settings there: %s",
 					advice.ReloadConfig().With(advice.FlagSettings).WithValue(advice.FlagOnly, name))
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  DescribeDanger(name, key, c),
 				Needed: "a configuration without " + key,
 				Hint:   hint,
-			}.Build()
+			}
 		}
 	}
-	safe := plan.SafeguardSpec{Name: safeguard.SafeSettings, Show: settingsFiles, Holds: off("force-new-cluster")}.Build()
-	fsync := plan.Waivable(plan.SafeguardSpec{Name: safeguard.Fsync, Show: settingsFiles, Holds: off("unsafe-no-fsync")}.Build())
-	readable := plan.Waivable(plan.SafeguardSpec{Name: safeguard.SettingsReadable, Show: settingsFiles,
+	safe := plan.Safeguard{Name: safeguard.SafeSettings, Show: settingsFiles, Holds: off("force-new-cluster")}
+	fsync := plan.Waivable(plan.Safeguard{Name: safeguard.Fsync, Show: settingsFiles, Holds: off("unsafe-no-fsync")})
+	readable := plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable, Show: settingsFiles,
 		Holds: func(v view.View) error {
 			c, err := reader(v).Resolve()
 			if tried := v.RestartCheckOf(name); err == nil && tried.RejectsSettings() && maps.Equal(tried.Settings, c.Values) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  tried.SettingsError,
 					Needed: "settings that etcd can start with",
 					Hint:   advice.Say("correct that on " + name + " and run the same command again; the member is still running"),
-				}.Build()
+				}
 			}
 			if err == nil || plan.IsHiddenError(err) {
 				return err
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  plan.UnknownSettingsText(name, err),
 				Needed: "a configuration that can be checked before etcd starts with it",
 				Hint: advice.Say("correct that and run the same command again; " +
 					"or check the settings yourself and add -waive=settings-readable:" + name),
-			}.Build()
-		}}.Build())
+			}
+		}})
 	return []plan.Safeguard{safe, fsync, readable}
 }
 
@@ -210,13 +210,13 @@ func UnitReadsConfig(name string) plan.Safeguard {
 			return nil
 		}
 		u := v.HostOrZero(name).Facts.Units[l.Unit]
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  fmt.Sprintf("%s starts etcd without the member's configuration", u.Path),
 			Needed: "a unit that starts etcd with its configuration",
 			Hint: advice.Say("if "+l.Conf).Add(" is missing: %s; ", advice.RepairMember(name)).
 				Add("if a package has replaced the unit, install yours as " + l.UnitPath() +
 					", then run the same command again; the old etcd keeps running meanwhile"),
-		}.Build()
+		}
 	}))
 }

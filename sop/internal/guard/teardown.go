@@ -21,13 +21,13 @@ func AllHostsReachable() plan.Safeguard {
 		var all plan.RefusalList
 		for _, h := range v.Wanted.Hosts {
 			if hv, ok := v.Host(h.Name); !ok || !hv.Reachable() {
-				all = append(all, plan.RefusalSpec{
+				all = append(all, &plan.Refusal{
 					Host:   h.Name,
 					Found:  h.Name + " cannot be reached: " + hv.Problem,
 					Needed: "SSH access to every host before the first change",
 					Hint: advice.Say(view.AccessAdvice(hv, "bring the host back") +
 						"; or make sure that etcd never starts there again, then add -waive=unreachable:" + h.Name),
-				}.Build())
+				})
 			}
 		}
 		return all.OrElse(nil)
@@ -36,14 +36,14 @@ func AllHostsReachable() plan.Safeguard {
 
 // UnresponsiveRefusals returns the refusals for members that are running but do not respond.
 func UnresponsiveRefusals(v view.View, on []string, needed string) plan.RefusalList {
-	return plan.RefusalSpec{
+	return plan.Refusal{
 		Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, "+
 			"but it may still serve other clients: %s",
 			strings.Join(on, ", "), textfmt.FirstLine(v.LookAt(on[0]).Problem)),
 		Needed: needed,
 		Hint: advice.Say("if its client port cannot be reached from here, add -tunnel; if it serves no clients, "+
 			"stop it on that host: %s", show.Systemctl(v, on[0], "stop")),
-	}.BuildForHosts(on)
+	}.OnEach(on)
 }
 
 // ClusterResponds requires that the cluster to take down responds, so that it can be identified and
@@ -70,11 +70,11 @@ func NoForeignMembers() plan.Safeguard {
 			}
 		}
 		if len(extra) > 0 {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found:  "in the cluster but not in the inventory: " + strings.Join(extra, ", "),
 				Needed: "an inventory that names every member",
 				Hint:   advice.Say("correct " + v.Inventory.Path),
-			}.Build()
+			}
 		}
 		return nil
 	})
@@ -86,14 +86,14 @@ func NoForeignMembers() plan.Safeguard {
 func NoAbsentPeers() plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.AbsentPeers, func(v view.View) error {
 		if name, peers := AbsentPeers(v); len(peers) > 0 {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+
 					"not in the inventory: %s", name, strings.Join(peers, ", ")),
 				Needed: "an inventory that names every member",
 				Hint: advice.Say("if this is an outdated copy of the inventory, correct " + v.Inventory.Path +
 					"; if those members were removed earlier: -waive=absent-peers"),
-			}.Build()
+			}
 		}
 		return nil
 	}))
@@ -131,13 +131,13 @@ func SingleClusterID() plan.Safeguard {
 	return plan.Check(safeguard.OneCluster, func(v view.View) error {
 		for _, l := range v.Looks {
 			if l.Answers() && l.ClusterID != v.ClusterID() {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: l.Host,
 					Found: fmt.Sprintf("%s belongs to cluster %s, but the other members belong to %s "+
 						"(cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
 					Needed: "one cluster ID on all endpoints",
 					Hint:   advice.Say("this host belongs to another cluster: remove it from the inventory first"),
-				}.Build()
+				}
 			}
 		}
 		return nil

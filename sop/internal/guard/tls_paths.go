@@ -22,12 +22,12 @@ func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
 		}
 		for _, file := range files {
 			if conflict := conflictingUses(values, file); conflict != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  conflict,
 					Needed: "TLS files that can be replaced without breaking another setting",
 					Hint:   advice.Say("compare these paths with another member's, and correct the wrong one by hand"),
-				}.Build()
+				}
 			}
 		}
 		return nil

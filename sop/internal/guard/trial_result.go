@@ -20,7 +20,7 @@ func CheckSettingsTrial(v view.View, name, version string, t host.Tried) error {
 	err := TrialRefusal(name, version, t)
 	if refusal, ok := err.(*plan.Refusal); ok && t.Status != host.TrialDenied {
 		refusal.Needed = "settings that etcd accepts"
-		plan.SetHint(refusal, advice.Say("correct "+view.FilesWithVariables(v, varname.Settings()...)))
+		refusal.Hint = advice.Say("correct " + view.FilesWithVariables(v, varname.Settings()...))
 	}
 	return err
 }
@@ -51,7 +51,7 @@ func (t TrialResult) Refusal(name string) error {
 	if t.Found == "" {
 		return nil
 	}
-	r := plan.RefusalSpec{Host: name, Found: t.Found, Needed: "a configuration that etcd starts with",
+	r := plan.Refusal{Host: name, Found: t.Found, Needed: "a configuration that etcd starts with",
 		Hint: advice.Say("correct that on " + name + ", then run the same command again; the member is still running")}
 	switch t.Fault {
 	case view.FaultAccess:
@@ -67,7 +67,7 @@ func (t TrialResult) Refusal(name string) error {
 				"write a raft snapshot, by running for a while with a low snapshot-count; the member is still running")
 		}
 	}
-	return r.Build()
+	return &r
 }
 
 // ParsingResult judges the stage of a trial start in which etcd reads its configuration.

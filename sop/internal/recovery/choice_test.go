@@ -196,7 +196,7 @@ func TestWhatADoubtSays(t *testing.T) {
 			_, refusal := decideWith(scopeOf("", c.a, c.b), c.pause, nil)
 			require.NotNil(t, refusal)
 			require.Contains(t, refusal.Found, c.found)
-			require.Contains(t, refusal.Hint, c.hint)
+			require.Contains(t, refusal.Hint.String(), c.hint)
 		})
 	}
 }

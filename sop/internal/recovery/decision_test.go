@@ -260,8 +260,8 @@ func TestDecide(t *testing.T) {
 				}
 				require.NotNil(t, refusal, "%s is chosen", p.Primary)
 				require.Contains(t, refusal.Found, c.refusal)
-				require.Regexp(t, "-waive=|same command again", refusal.Hint)
-				require.NotContains(t, refusal.Hint, "empty")
+				require.Regexp(t, "-waive=|same command again", refusal.Hint.String())
+				require.NotContains(t, refusal.Hint.String(), "empty")
 			}
 		})
 	}
@@ -510,7 +510,7 @@ func TestADoubtNamesTheOtherNamespaceOfItsHost(t *testing.T) {
 	p := newPaused(s.view, s.scope("/pg/shop/", nil, nil, []string{"b"}), view.Pause{})
 	require.Len(t, p.Doubts, 1)
 	require.Contains(t, p.Doubts[0].Describe(), "the Patroni there uses /service/shop/")
-	require.Contains(t, p.refusalFor(p.Doubts[0]).Hint, "wrong scope or namespace")
+	require.Contains(t, p.refusalFor(p.Doubts[0]).Hint.String(), "wrong scope or namespace")
 }
 
 func TestPatronictlForAScopeWithoutInstances(t *testing.T) {

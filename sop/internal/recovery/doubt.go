@@ -57,12 +57,12 @@ func waiverFor(host string) string {
 
 // refusalFor explains a doubt, and says how to go on.
 func (p Paused) refusalFor(d Doubt) *plan.Refusal {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   d.Host,
 		Found:  p.describeDoubt(d),
 		Needed: "an instance of " + p.Name() + " whose WAL contains that of all others",
 		Hint:   p.choicesHint(),
-	}.Build()
+	}
 }
 
 func (p Paused) describeDoubt(d Doubt) string {

@@ -205,7 +205,7 @@ func CanSeePause() plan.Safeguard { return pauseSafeguard(Instance.whyPauseIsUnv
 func HasSeenPause() plan.Safeguard { return pauseSafeguard(Instance.whyNotPaused) }
 
 func pauseSafeguard(objection func(Instance) string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PatroniPaused,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
@@ -220,7 +220,7 @@ func pauseSafeguard(objection func(Instance) string) plan.Safeguard {
 			}
 			return refusals.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 func instancesInUse(v view.View) (all []Instance) {
@@ -249,12 +249,12 @@ func refusalOfStop(v view.View, i Instance, found string) *plan.Refusal {
 	case i.hasUsedV2API():
 		remedy = advice.Say("pause it yourself: %s", show.Patroni{Host: i.Host, Config: i.Config}.Ctl("pause", "--wait"))
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   i.Host,
 		Found:  found,
 		Needed: "a Patroni that reports the pause, or is stopped",
 		Hint:   remedy.Add(". To stop etcd anyway, add -waive=" + safeguard.OnHost(safeguard.PatroniPaused, i.Host)),
-	}.Build()
+	}
 }
 
 // whyPauseIsUnverifiable returns "" for a Patroni that is off: it reads the pause before it does anything else.

@@ -19,19 +19,19 @@ const steadyTime = time.Second
 
 // CanPause is the safeguard for Unpausable.
 func CanPause(snapshot view.Saved, wasInUse bool) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PostgresLeader,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
 			err := Unpausable(v, snapshot, wasInUse)
 			for _, r := range plan.RefusalsIn(err) {
 				r.Needed = "a Patroni that can be paused, with its present configuration"
-				plan.SetHint(r, advice.Say("repair that, or restore a snapshot that has the keys of this PostgreSQL cluster. "+
-					"Before you waive it, make sure that Patroni stays stopped on that host"))
+				r.Hint = advice.Say("repair that, or restore a snapshot that has the keys of this PostgreSQL cluster. " +
+					"Before you waive it, make sure that Patroni stays stopped on that host")
 			}
 			return err
 		},
-	}.Build())
+	})
 }
 
 // Safeguards must hold before anything is done to a paused scope.
@@ -54,10 +54,10 @@ func safeguardsFor(scopeIn func(view.View) (Paused, bool)) []plan.Safeguard {
 	}
 	list, config := show.Patronictl("list", patroniIn), show.Patronictl("show-config", patroniIn)
 	return []plan.Safeguard{
-		plan.SafeguardSpec{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkHasCandidate)}.Build(),
-		plan.Waivable(plan.SafeguardSpec{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkNoDoubt)}.Build()),
-		plan.SafeguardSpec{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkWaiversSuffice)}.Build(),
-		plan.Waivable(plan.SafeguardSpec{Name: safeguard.PostgresConfig, Show: config, Holds: check(Paused.checkConfig)}.Build()),
+		plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkHasCandidate)},
+		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkNoDoubt)}),
+		plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkWaiversSuffice)},
+		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresConfig, Show: config, Holds: check(Paused.checkConfig)}),
 	}
 }
 
@@ -78,7 +78,7 @@ func (p Paused) patroni() show.Patroni {
 
 // StateSafeguard checks that a paused scope is still in the state that the steps before have waited for.
 func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View) error) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.PostgresLeader,
 		Show:    show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOfScope(v, prefix) }),
 		Also:    hosts,
@@ -86,15 +86,15 @@ func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View)
 		Holds: func(v view.View) error {
 			p, _ := PausedScope(v, prefix)
 			if err := holds(p, v); err != nil {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found:  err.Error(),
 					Needed: "instances whose state has settled",
 					Hint:   advice.Say(runAgain),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 func (p Paused) checkHasCandidate() error {
@@ -109,19 +109,19 @@ func (p Paused) checkHasCandidate() error {
 	hindered := filter(p.Instances, Instance.hasReadableData)
 	if len(hindered) > 0 {
 		i := slices.MaxFunc(hindered, comparePreference)
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  fmt.Sprintf("no instance of %s can lead: %s has data, but %s", p.Name(), i, p.hindranceOf(i)),
 			Needed: "an instance that Patroni can make the leader",
 			Hint:   p.hindranceOf(i).remedy(i),
-		}.Build()
+		}
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Found:  "the data of no instance of " + p.Name() + " can be read",
 		Needed: "the role and the WAL position of its instances",
 		Hint: advice.Say("bring its hosts back, or add them to the group patroni in the inventory, and "+runAgain+
 			". Or check its configuration, see that its primary holds the leader key, and then: ").
 			Add("%s", p.patroni().Ctl("resume")).Join(p.adviceIfGone()),
-	}.Build()
+	}
 }
 
 // adviceIfGone offers to delete the keys of a scope, unless anything suggests that an instance still exists.
@@ -151,25 +151,25 @@ func (p Paused) checkNoDoubt() error {
 }
 
 func (p Paused) refuseUndecodableKeys() *plan.Refusal {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: p.Name(),
 		Found: fmt.Sprintf("these keys below %s could not be decoded, and may have named an instance or its position: %s",
 			p.Prefix, strings.Join(p.pause.UndecodableKeys, ", ")),
 		Needed: "every instance of " + p.Name(),
 		Hint: advice.Say("check that no instance is missing, and that " + p.Primary.String() +
 			" has the newest rows. Then add " + waiverFor(p.Name())),
-	}.Build()
+	}
 }
 
 // refuseOtherDatabase keeps a repair from giving the clients another database: an election rewrites "initialize".
 func (p Paused) refuseOtherDatabase() *plan.Refusal {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   p.Name(),
 		Found:  fmt.Sprintf("%s has database %s", p.Primary, p.Primary.WAL.SystemID),
 		Needed: "database " + p.keys.SystemID() + ", to which the keys of " + p.Name() + " belong",
 		Hint: advice.Say("check that the right data disk is mounted, and " + runAgain +
 			". If the old database is no longer needed, add " + waiverFor(p.Name())),
-	}.Build()
+	}
 }
 
 func (p Paused) doubtsToReport() []Doubt { return withoutImpliedSnapshot(p.Doubts) }
@@ -185,20 +185,20 @@ func withoutImpliedSnapshot(doubts []Doubt) []Doubt {
 // checkWaiversSuffice refuses what waivers cannot settle.
 func (p Paused) checkWaiversSuffice() error {
 	if open := unwaived(p.Doubts); len(open) > 0 {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Found:  p.describeDoubt(open[0]) + ", and the waivers give up every instance that could lead",
 			Needed: "waivers only for the instances that you give up",
 			Hint:   advice.Say("remove the other waivers of this safeguard. Then, ").Join(p.choicesHint()),
-		}.Build()
+		}
 	}
 	for _, d := range p.Doubts {
 		if d.runsAsPrimary() {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   d.Host,
 				Found:  fmt.Sprintf("%s is given up, but still runs as a primary", d),
 				Needed: "only one instance that accepts writes",
 				Hint:   advice.Say("stop it on that host, and "+runAgain).Add(": %s", advice.RunOnHost(d.Host, d.stopCommand())),
-			}.Build()
+			}
 		}
 	}
 	return nil
@@ -208,12 +208,12 @@ func (p Paused) checkConfig() error {
 	if p.ConfigDoubt == "" {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   p.Name(),
 		Found:  "the dynamic configuration of " + p.Name() + " may be outdated: " + p.ConfigDoubt,
 		Needed: "a configuration that you have checked",
 		Hint: advice.Say("check above all standby_cluster, slots and synchronous_mode, and correct them: %s",
 			p.patroni().Ctl("edit-config")).
 			Add(". Then add -waive=" + safeguard.OnHost(safeguard.PostgresConfig, p.Name())),
-	}.Build()
+	}
 }

@@ -221,7 +221,7 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 				return i.Unread
 			}
 			if found := s.whyUnpausable(i, mayLoseConfig); found != "" {
-				refusals = append(refusals, plan.RefusalSpec{Host: i.Host, Found: found}.Build())
+				refusals = append(refusals, &plan.Refusal{Host: i.Host, Found: found})
 			}
 		}
 	}
@@ -237,7 +237,7 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 			return i.Unread
 		}
 		found := "a Patroni cannot be paused, because its keys are not known. " + i.Describe()
-		refusals = append(refusals, plan.RefusalSpec{Host: i.Host, Found: found}.Build())
+		refusals = append(refusals, &plan.Refusal{Host: i.Host, Found: found})
 	}
 	return refusals.OrElse(nil)
 }

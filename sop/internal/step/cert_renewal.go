@@ -101,7 +101,7 @@ func KeyIsInPKI(p view.KeyPair, v view.View) bool {
 
 // certsMatchKeys requires that the certificates on a host are its own and match their keys.
 func certsMatchKeys(name string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.OwnKey,
 		Show: show.OnHost("openssl x509 -in %s -noout -pubkey; openssl pkey -in %s -pubout", show.Cert(), show.Key()),
 		Holds: guard.OnHost(name, func(v view.View, facts host.Facts) error {
@@ -114,17 +114,17 @@ func certsMatchKeys(name string) plan.Safeguard {
 					err = fmt.Errorf("%s: %w", p.Cert, pki.ErrNotValidFor)
 				}
 				if err != nil {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   name,
 						Found:  err.Error(),
 						Needed: "the member's certificate and its key on the host",
 						Hint:   advice.Say("replace them: %s", advice.RepairMember(name)),
-					}.Build()
+					}
 				}
 			}
 			return nil
 		}),
-	}.Build()
+	}
 }
 
 // NewCASigns holds when the new CA is the signing CA.

@@ -155,14 +155,14 @@ func CheckSuppliedCerts(v view.View) error {
 	if len(found) == 0 || v.Admin.Signer == nil { // the safeguard ca reports that
 		return nil
 	}
-	r := plan.RefusalSpec{
+	r := &plan.Refusal{
 		Safeguard: safeguard.CertificateGiven,
 		Host:      hosts[0],
 		Found:     strings.Join(found, "; "),
 		Needed:    "a certificate that can replace the member's",
 		Hint:      correctionHint(v, hosts),
 		Show:      show.Shell("openssl x509 -in %s -noout -text", show.IssuedCert()).On(v, hosts[0]),
-	}.Build()
+	}
 	requestRenewals(r, v, hosts)
 	return r
 }

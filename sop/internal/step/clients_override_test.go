@@ -57,8 +57,8 @@ func TestOverriddenClients(t *testing.T) {
 				require.Equal(g.T, fake.PgHosts[1], r.Host)
 				require.Contains(g.T, r.Found, " in "+c.at+" on "+fake.PgHosts[1])
 				require.Contains(g.T, r.Found, "only 0 of them would be available voters")
-				require.Contains(g.T, r.Hint, c.advice)
-				require.NotContains(g.T, r.Found+r.Hint, "hush")
+				require.Contains(g.T, r.Hint.String(), c.advice)
+				require.NotContains(g.T, r.Found+r.Hint.String(), "hush")
 
 				// One of the three members can be removed, because two live endpoints remain.
 				op := g.Operator()
@@ -119,7 +119,7 @@ func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
 		op.Runner.Waive = []string{"spare"}
 		r := g.Refusal(op, p, "references-editable")
 		require.Contains(g.T, r.Found, "was started before that file was changed")
-		require.Contains(g.T, r.Hint, "restart vip-manager")
+		require.Contains(g.T, r.Hint.String(), "restart vip-manager")
 		g.World.Mu.Lock()
 		m.StartVIP(time.Now().Add(time.Second))
 		g.World.Mu.Unlock()

@@ -416,7 +416,7 @@ func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 			op.Runner.Waive = []string{"inventory-agrees"}
 			r := g.Refusal(op, p, safeguard)
 			require.Equal(g.T, "10.10.10.12 is not in the inventory", r.Found)
-			require.Contains(g.T, r.Hint, "add it to the inventory")
+			require.Contains(g.T, r.Hint.String(), "add it to the inventory")
 		}
 	})
 }

@@ -78,7 +78,7 @@ func NoClientLists(name string, ports []int) plan.Safeguard {
 }
 
 func noClientLists(name string, ports []int, isExempt func(clientList, view.View, view.Member) bool) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PortUnused,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
@@ -86,30 +86,30 @@ func noClientLists(name string, ports []int, isExempt func(clientList, view.View
 			var all plan.RefusalList
 			for _, l := range clientLists(v) {
 				if e, lists := l.closedEndpoint(v, m, ports); lists && !isExempt(l, v, m) {
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:   l.host,
 						Found:  fmt.Sprintf("%s has the endpoint %s, so that port stays open", l.source, e),
 						Needed: "clients that do not need the port",
 						Hint:   advice.Say(l.remedy + ", then run the same command again"),
-					}.Build())
+					})
 				}
 			}
 			return all.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 // ClientListsKnown requires that the endpoints of every PostgreSQL host are known.
 func ClientListsKnown() plan.Safeguard {
 	unknown := func(name, why, remedy string) *plan.Refusal {
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   name,
 			Found:  why + ", so the old port stays open",
 			Needed: "clients that are known to use the new port",
 			Hint:   advice.Say(remedy + ", then run the same command again"),
-		}.Build()
+		}
 	}
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PortUnused,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
@@ -129,7 +129,7 @@ func ClientListsKnown() plan.Safeguard {
 			}
 			return all.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 // oldPortCallers counts the connections to the old client ports of the member on a host, by their
@@ -174,7 +174,7 @@ func hasOnlyManagedClients(v view.View, address string) bool {
 // OldPortsIdle requires that no other client is connected to an old port on any of some hosts. Such a
 // client may fail over to each of them. A member's own host does not count: etcd connects to itself.
 func OldPortsIdle(hosts []string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name:    safeguard.StaleClients,
 		Show:    show.OnHost("ss -tn sport = :%s", oldClientPort()),
 		Passing: plan.Settling,
@@ -185,25 +185,25 @@ func OldPortsIdle(hosts []string) plan.Safeguard {
 					return view.IsLoopback(from) || isAddressOf(v, name, from) || hasOnlyManagedClients(v, from)
 				})
 				if len(others) > 0 {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host: name,
 						Found: "clients on " + strings.Join(others, ", ") +
 							" are connected to the old port, so it stays open",
 						Needed: "clients that use the new port",
 						Hint:   advice.Say("give them the new endpoints and restart them, then run the same command again"),
-					}.Build()
+					}
 				}
 			}
 			return nil
 		},
-	}.Build())
+	})
 }
 
 // PatroniKnowsNewPort comes before the last old port closes; see patroni_members.go. A Patroni leaves
 // an old port as soon as it fetches the member list, so only one that is still connected there may not
 // know the new ports.
 func PatroniKnowsNewPort(name string, hosts []string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name:    safeguard.PatroniKnows,
 		Show:    show.OnHost("ss -tn sport = :%s", oldClientPort()),
 		Passing: plan.Following,
@@ -215,15 +215,15 @@ func PatroniKnowsNewPort(name string, hosts []string) plan.Safeguard {
 			if left <= 0 || len(connected) == 0 {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("Patroni on %s may know only the old ports; it reloads the member list within %s",
 					strings.Join(connected, ", "), textfmt.Pluralize(int(left/time.Minute)+1, "minute")),
 				Needed: "a Patroni that knows the new ports",
 				Hint:   advice.Say("wait that long, then run the same command again"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 // usesOldPort reports whether a client's host is connected to an old port of a member. On the member's

@@ -22,7 +22,7 @@ func TestRefusalNamesEveryLoopbackListAndItsReplacement(t *testing.T) {
 		g.PutFile(name, "/etc/patroni/dcs.yml", "etcd3:\n  host: 127.0.0.1:2379\n")
 		g.Waive = []string{safeguard.Spare}
 		remove := procedure.RemoveMember{Host: name, Stamp: fake.StampNow()}
-		hint := g.Refusal(g.Operator(), remove, safeguard.ReferencesEditable).Hint
+		hint := g.Refusal(g.Operator(), remove, safeguard.ReferencesEditable).Hint.String()
 		require.Contains(t, hint, config.PatroniPath)
 		require.Contains(t, hint, "/etc/patroni/dcs.yml")
 		require.Contains(t, hint, `"hosts: `+fake.Hosts[1]+":2379,"+fake.Hosts[2]+`:2379"`)

@@ -32,20 +32,20 @@ func EndpointHostsReachable(v view.View, except ...string) []plan.Safeguard {
 func HostsReachable(names []string) []plan.Safeguard {
 	var all []plan.Safeguard
 	for _, name := range names {
-		all = append(all, plan.Waivable(plan.SafeguardSpec{Name: safeguard.ReferencesReachable, Show: show.AsLogin("true"),
+		all = append(all, plan.Waivable(plan.Safeguard{Name: safeguard.ReferencesReachable, Show: show.AsLogin("true"),
 			Holds: func(v view.View) error {
 				h, ok := v.Host(name)
 				if ok && h.Reachable() {
 					return nil
 				}
 				found, remedy := WhyUnreachable(v, name)
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  found,
 					Needed: "SSH access to every host that has an endpoint list",
 					Hint:   advice.Say(remedy + ", or add -waive=references-reachable:" + name),
-				}.Build()
-			}}.Build()))
+				}
+			}}))
 	}
 	return all
 }
@@ -67,7 +67,7 @@ func WhyUnreachable(v view.View, name string) (found, remedy string) {
 // clientFileEditable checks that a client's file can be read, and that its endpoints can be
 // edited automatically.
 func clientFileEditable(a plan.Refresh) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.ReferencesEditable, Show: show.OnHost("less %s", show.Word(plan.RefreshPath(a))),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ReferencesEditable, Show: show.OnHost("less %s", show.Word(plan.RefreshPath(a))),
 		Holds: func(v view.View) error {
 			s, why := plan.ListStatusOf(v, a)
 			switch {
@@ -76,7 +76,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 			case plan.IsHiddenError(why):
 				return why
 			}
-			r := plan.RefusalSpec{
+			r := plan.Refusal{
 				Host:   a.Host,
 				Found:  why.Error(),
 				Needed: "a list of endpoints that can be edited in place",
@@ -88,8 +88,8 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 				r.Show = advice.RunOnHost(a.Host, shell.Join("systemctl", "cat", plan.ClientUnit(v, a)))
 			}
 			r.Hint = r.Hint.Add(", or add -waive=references-editable:" + a.Host)
-			return r.Build()
-		}}.Build())
+			return &r
+		}})
 }
 
 // editByHandHint has the new list, and all files of the same kind on the host that need it.
@@ -118,7 +118,7 @@ func editByHandHint(v view.View, a plan.Refresh) string {
 // ownFileEditable checks that a member's or etcdctl's file can be edited in place. After the
 // membership change it would be too late to find out.
 func ownFileEditable(a plan.Refresh) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.OwnReferences, Show: show.OnHost("less %s", show.Word(plan.RefreshPath(a))),
+	return plan.Safeguard{Name: safeguard.OwnReferences, Show: show.OnHost("less %s", show.Word(plan.RefreshPath(a))),
 		Holds: func(v view.View) error {
 			h, _ := v.Host(a.Host)
 			f := h.Facts.Files[plan.RefreshPath(a)]
@@ -126,44 +126,44 @@ func ownFileEditable(a plan.Refresh) plan.Safeguard {
 				return nil
 			}
 			if _, err := plan.RefreshedContent(v, f.Content, a); err != nil && !errors.Is(err, config.ErrNoEndpoints) { // a file without endpoints is not changed
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   a.Host,
 					Found:  fmt.Sprintf("%s: %v", plan.RefreshPath(a), err),
 					Needed: "a file that can be edited in place",
 					Hint:   advice.Say("correct the file by hand, then run the same command again"),
-				}.Build()
+				}
 			}
 			return nil
-		}}.Build()
+		}}
 }
 
 // enoughLiveEndpoints checks that a new endpoint list has two live voters, or one if it lists only
 // one voter.
 func enoughLiveEndpoints(a plan.Refresh) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.LivingEndpoints,
 		Show:    show.Shell("etcdctl endpoint status --cluster"),
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			want := plan.WantedEndpoints(a, v)
 			if n, least := plan.CountLiveVotersIn(v, want, a.Without), min(2, view.CountMembersIn(v, want)); n < least || least == 0 {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   a.Host,
 					Found:  fmt.Sprintf("of the endpoints %s, only %d answer", strings.Join(want, ", "), n),
 					Needed: fmt.Sprintf("%d available voters in every endpoint list", max(least, 1)),
 					Hint:   advice.Say("bring the members back first: a client whose endpoints are all down loses access to etcd"),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // ClientCanConnect checks the probes of a client against the live voters in its new list. If strict is set,
 // the client is about to be restarted: a probe without a result fails too, and so does a request that no
 // voter serves. Otherwise such a client loses nothing by the new list.
 func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.ClientReaches,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
@@ -181,34 +181,34 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 			for _, u := range liveURLsInList(v, a) {
 				switch c := probes[u]; {
 				case c.Link == probe.LinkFails:
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   a.Host,
 						Needed: needed,
 						Hint:   advice.Say("check the firewall, and that the cluster's CA signed the certificate"),
 						Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s",
 							file, u, c.Reason),
-					}.Build()
+					}
 				case c.Outcome == probe.Rejected && !c.Denied && (strict || someServe):
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   a.Host,
 						Needed: needed,
 						Hint:   advice.Say("compare the settings of the members: %s", advice.StatusAsRoot()),
 						Found:  fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason),
-					}.Build()
+					}
 				case c.Endpoint == "" && v.Examined: // status does not probe every member
 				case c.Link == probe.LinkUnknown && strict:
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Host:   a.Host,
 						Needed: needed,
 						Hint:   advice.Say("test the connection yourself, then add -waive=client-reaches:" + a.Host),
 						Found: fmt.Sprintf("the connection to %s with the certificate in %s could not be tested%s",
 							u, file, guard.ColonSuffix(c.Reason)),
-					}.Build()
+					}
 				}
 			}
 			return nil
 		},
-	}.Build())
+	})
 }
 
 // liveURLsInList returns the URLs of the live voters in a client's new list.

@@ -118,12 +118,12 @@ func tagPatroni(v view.View, r recovery.Return, i recovery.Instance, target stri
 }
 
 func survivesSignal(i recovery.Instance) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.PatroniBusy,
 		Show:    show.Call(advice.StatusAsRoot()),
 		Passing: plan.Inspecting,
 		Holds:   whenRead(i, recovery.Instance.CheckSurvivesSignal),
-	}.Build()
+	}
 }
 
 func stopForRepair(v view.View, r recovery.Return, i recovery.Instance, target string) []plan.Step {
@@ -233,26 +233,26 @@ func unitOfPatroni(v view.View, i recovery.Instance) host.Unit {
 }
 
 func noPrimaryServes(prefix string) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.PostgresLeader,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
 			if why := recovery.PresentScope(v, prefix).WhyPrimaryMayServe(); why != "" {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found:  why,
 					Needed: "no running primary, because the stop of any Patroni could demote it",
 					Hint:   advice.Say("run the same command again"),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // CanFence refuses if a Patroni runs that may promote the wrong instance, and gets no fence.
 func CanFence(r recovery.Return) plan.Safeguard {
-	return unfencedSafeguard(r.RunningUnfenced(), func(i recovery.Instance) plan.RefusalSpec {
-		return plan.RefusalSpec{
+	return unfencedSafeguard(r.RunningUnfenced(), func(i recovery.Instance) plan.Refusal {
+		return plan.Refusal{
 			Found:  fmt.Sprintf("%s may be promoted without the last rows, and this run can neither tag nor stop its Patroni", i),
 			Needed: "a Patroni that is stopped, or has loaded the tag nofailover",
 			Hint: advice.Say("until " + r.Name() + " has a primary, set nofailover: true under tags in " + i.Config.Path +
@@ -264,8 +264,8 @@ func CanFence(r recovery.Return) plan.Safeguard {
 
 // NoSilentRival refuses if a host is silent whose Patroni may promote the wrong instance when it boots.
 func NoSilentRival(r recovery.Return) plan.Safeguard {
-	return unfencedSafeguard(r.SilentRivals(), func(i recovery.Instance) plan.RefusalSpec {
-		return plan.RefusalSpec{
+	return unfencedSafeguard(r.SilentRivals(), func(i recovery.Instance) plan.Refusal {
+		return plan.Refusal{
 			Found: fmt.Sprintf("%s is not safe: %s does not answer, so it has no fence, and etcd cannot store a pause. "+
 				"If that host boots and etcd has a quorum, its Patroni may promote an instance that lacks rows", r.Name(), i.Host),
 			Needed: "a fence on each instance but the last primary, or a pause",
@@ -277,8 +277,8 @@ func NoSilentRival(r recovery.Return) plan.Safeguard {
 	})
 }
 
-func unfencedSafeguard(unfenced []recovery.Instance, refusalFor func(recovery.Instance) plan.RefusalSpec) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+func unfencedSafeguard(unfenced []recovery.Instance, refusalFor func(recovery.Instance) plan.Refusal) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PatroniPaused,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(view.View) error {
@@ -286,11 +286,11 @@ func unfencedSafeguard(unfenced []recovery.Instance, refusalFor func(recovery.In
 			for _, i := range unfenced {
 				refusal := refusalFor(i)
 				refusal.Host = i.Host
-				refusals = append(refusals, refusal.Build())
+				refusals = append(refusals, &refusal)
 			}
 			return refusals.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 func waiverOfFence(i recovery.Instance) string {

@@ -161,27 +161,27 @@ func removeRecords(v view.View, i recovery.Instance) (steps []plan.Step) {
 
 // isProtected requires that the Patronis of a scope find a pause or a leader.
 func isProtected(s recovery.Scope) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name:    safeguard.PostgresLeader,
 		Show:    show.Call(advice.StatusAsRoot()),
 		Passing: plan.Starting,
 		Holds: func(v view.View) error {
 			if err := recovery.CheckIsProtected(v, s.Prefix); err != nil {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Found:  fmt.Sprintf("an instance of %s could be promoted without the last rows: %v", s.Name(), err),
 					Needed: "a pause, or a primary that holds the leader key",
 					Hint:   advice.Say("run the same command again"),
-				}.Build()
+				}
 			}
 			return nil
 		},
-	}.Build()
+	}
 }
 
 // rewindsNoRows refuses to start a Patroni beside a primary that lacks rows of its instance. Even a paused Patroni may
 // rewind that instance.
 func rewindsNoRows(planned recovery.Instance) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PostgresLeader,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: whenRead(planned, func(i recovery.Instance, v view.View) error {
@@ -189,13 +189,13 @@ func rewindsNoRows(planned recovery.Instance) plan.Safeguard {
 			if warning == "" {
 				return nil
 			}
-			return plan.RefusalList{plan.RefusalSpec{
+			return plan.RefusalList{&plan.Refusal{
 				Host:   i.Host,
 				Found:  warning,
 				Needed: "a primary that has all rows of that instance",
 				Hint: advice.Say("save its rows: %s", recovery.SaveData(i)).
 					Add(". To give them up, add -waive=" + safeguard.OnHost(safeguard.PostgresLeader, i.Host)),
-			}.Build()}
+			}}
 		}),
-	}.Build())
+	})
 }

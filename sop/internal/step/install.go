@@ -78,14 +78,14 @@ func installAction(v view.View, h string) (plan.Act, error) {
 	if !packagePath {
 		noPackage = "a package would not install " + binary
 	}
-	return plan.On{Host: h, Act: pkg}, plan.RefusalSpec{
+	return plan.On{Host: h, Act: pkg}, &plan.Refusal{
 		Host:   h,
 		Needed: "a source of etcd " + version,
 		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy",
 			noPackage, textfmt.OrNone(facts.System.Platform)),
 		Hint: advice.Say("install etcd at " + binary + " on the host, or set etcd_package, " +
 			"or etcd_binary_from and etcd_binary_sha256"),
-	}.Build()
+	}
 }
 
 // PutAdminBinary returns the action that installs the binary in etcd_binary_from.
@@ -138,12 +138,12 @@ func EtcdInstallable(name string) plan.Safeguard {
 			_, err := installAction(v, name)
 			return err
 		case b.Problem != "":
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  "etcd_binary_from: " + b.Problem,
 				Needed: "an etcd binary to install on the host",
 				Hint:   advice.Say("correct etcd_binary_from"),
-			}.Build()
+			}
 		case b.SHA256 != g.BinarySHA256:
 			return RefuseWrongChecksum(v, name)
 		}
@@ -153,14 +153,14 @@ func EtcdInstallable(name string) plan.Safeguard {
 
 // RefuseWrongChecksum refuses to give a host the admin host's binary, because it is not the one in the inventory.
 func RefuseWrongChecksum(v view.View, name string) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: name,
 		Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s",
 			v.Admin.Binary.Path, v.Admin.Binary.SHA256, textfmt.OrNone(v.Wanted.BinarySHA256)),
 		Needed: "a binary that matches etcd_binary_sha256",
 		Hint: advice.Say("compare both with the checksum of the etcd release, " +
 			"and correct etcd_binary_from or etcd_binary_sha256"),
-	}.Build()
+	}
 }
 
 // EtcdInstalled checks that the host has the requested etcd. For a new cluster, it also checks
@@ -168,13 +168,13 @@ func RefuseWrongChecksum(v view.View, name string) error {
 func EtcdInstalled(name string) plan.Safeguard {
 	return plan.Check(safeguard.Installed, guard.OnHost(name, func(v view.View, _ host.Facts) error {
 		if err := HasEtcdVersion(name)(v); err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  err.Error(),
 				Needed: "an installed etcd",
 				Hint: advice.Say("install etcd on the host, or correct etcd_binary_from, " +
 					"etcd_package or etcd_version in the inventory"),
-			}.Build()
+			}
 		}
 		if v.Exists() {
 			return nil // another safeguard compares it with the members' version
@@ -184,13 +184,13 @@ func EtcdInstalled(name string) plan.Safeguard {
 			other, _ := v.Host(h.Name)
 			b := other.Facts.Etcd
 			if b.Version != "" && view.MinorVersion(b.Version) != view.MinorVersion(own.Facts.Etcd.Version) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("this host has etcd %s, but %s has %s",
 						own.Facts.Etcd.Version, h.Name, b.Version),
 					Needed: "one minor version on all hosts",
 					Hint:   advice.Say("set etcd_version in the inventory"),
-				}.Build()
+				}
 			}
 		}
 		return nil
@@ -201,11 +201,11 @@ func EtcdInstalled(name string) plan.Safeguard {
 // their owner.
 func EtcdUserExists(name string) plan.Safeguard {
 	return plan.Check(safeguard.EtcdUser, guard.OnHost(name, func(v view.View, _ host.Facts) error {
-		return plan.RefusalSpec{
+		return plan.Refusal{
 			Host:   name,
 			Needed: "the user that runs etcd",
 			Hint:   advice.Say("install the etcd package, or: useradd --system " + v.LayoutOn(name).User),
-		}.BuildFor(hasUser(name)(v))
+		}.For(hasUser(name)(v))
 	}))
 }
 

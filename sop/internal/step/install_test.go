@@ -127,7 +127,7 @@ func TestRestoreOnAdminHostNeedsSpace(t *testing.T) {
 		op := g.Operator()
 		op.Site.Etcdutl = func([]string) error { return errors.New("must not run") }
 		op.Site.Free = func(string) int64 { return guard.WALPreallocation }
-		require.Contains(g.T, g.Refusal(op, g.Restore(time.Now()), "etcdutl").Hint, "free disk space on the admin host")
+		require.Contains(g.T, g.Refusal(op, g.Restore(time.Now()), "etcdutl").Hint.String(), "free disk space on the admin host")
 	})
 }
 

@@ -37,12 +37,12 @@ func staleClients(v view.View, refusals func(view.View) plan.RefusalList) plan.S
 	for _, m := range v.LivingVoters() {
 		voters = append(voters, v.HostOf(m))
 	}
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name:    safeguard.StaleClients,
 		Passing: plan.Looking, // a command such as etcdctl ends by itself
 		Also:    voters,
 		Holds:   func(v view.View) error { return refusals(v).OrElse(nil) },
-	}.Build())
+	})
 }
 
 func strandedConnections(v view.View, name string, alsoStopped ...string) plan.RefusalList {
@@ -55,13 +55,13 @@ func strandedConnections(v view.View, name string, alsoStopped ...string) plan.R
 
 // StrandedClientsRefusal is the refusal for the clients that ClientsOnlyOn has found.
 func StrandedClientsRefusal(name string, found []string) *plan.Refusal {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  "these clients are connected only to this member: " + strings.Join(found, ", "),
 		Needed: "clients that have the endpoints of the remaining members",
 		Hint: advice.Say("restart the clients with the new endpoints, or accept that they lose access: " +
 			"-waive=stale-clients"),
-	}.Build()
+	}
 }
 
 // ClientsThatCannotStart warns of each known client that loses nothing while some members are stopped, but
@@ -83,14 +83,14 @@ type affectedClient struct {
 }
 
 func (c affectedClient) refusal(member string) *plan.Refusal {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   member,
 		Found:  c.cause + ": " + c.effect,
 		Needed: "clients that keep a working member",
 		Hint: advice.Say("give the client on " + c.host + " the endpoint of a member that keeps running, and " +
 			"restart it (on a primary, switch over first)"),
 		Permanent: true,
-	}.Build()
+	}
 }
 
 func affectedClients(v view.View, stopped []string) (all []affectedClient) {

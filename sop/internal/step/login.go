@@ -189,7 +189,7 @@ func PasswordWarnings(v view.View, names []string) (warnings []advice.Note) {
 // EtcdctlLogsIn requires that etcdctl logs in on every host, or will after the login steps for the
 // hosts in repaired.
 func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.EnvCredentials, Show: show.OnHost("grep -c ETCDCTL_USER " + config.EnvPath),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.EnvCredentials, Show: show.OnHost("grep -c ETCDCTL_USER " + config.EnvPath),
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range plan.ClientEnvHosts(v) {
@@ -200,33 +200,33 @@ func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 				switch {
 				case !f.Exists, isForOtherCluster, hasOwnPasswordFile:
 				case err != nil || env.UserFile == "" && config.SetsUser(f.Content):
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:   name,
 						Found:  "it is not known whether " + config.EnvPath + " logs in with a valid password",
 						Needed: "an etcdctl that logs in",
 						Hint:   advice.Say("check the file, then add -waive=env-credentials:" + name),
-					}.Build())
+					})
 				case slices.Contains(repaired, name):
 				case env.UserFile == "":
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:   name,
 						Found:  config.EnvPath + " gives etcdctl no user, and etcdrill did not write it",
 						Needed: "an etcdctl that logs in",
 						Hint: advice.Say("add -waive=env-credentials:"+name).
 							Add("; afterwards, to give that host root's password in "+config.PassPath+": %s",
 								installClientEnv()),
-					}.Build())
+					})
 				case hasPassword(name)(v) != nil:
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:   name,
 						Found:  config.PassPath + " does not have root's password",
 						Needed: "an etcdctl that logs in",
 						Hint:   advice.Say("run the same command again"),
-					}.Build())
+					})
 				}
 			}
 			return all.OrElse(nil)
-		}}.Build())
+		}})
 }
 
 // installClientEnv advises to write the environment of etcdctl on the hosts.

@@ -198,7 +198,7 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 // PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
 // can a later check show whether a reload or restart did harm.
 func PostgresHealthy(p health.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name:    safeguard.PostgresSound,
 		Show:    show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOn(v, p.Hosts...) }),
 		Passing: plan.Settling,
@@ -208,14 +208,14 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 			if now.Problem == "" {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   p.Hosts[len(p.Hosts)-1],
 				Found:  now.Problem,
 				Needed: "a PostgreSQL leader that holds its leader key in etcd",
 				Hint:   advice.Say("repair the PostgreSQL cluster first"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 // ReloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far

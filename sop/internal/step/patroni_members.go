@@ -112,7 +112,7 @@ func patronisKnowOthers(v view.View, at string, was []uint64, going ...string) (
 // PatroniKnowsAnother checks that the member to be removed is not the last one that a Patroni knows.
 // was lists the original members.
 func PatroniKnowsAnother(id uint64, was []uint64) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name:    safeguard.PatroniKnows,
 		Show:    show.OnHost("journalctl -u %s | grep 'ready to serve'", show.Unit()),
 		Passing: plan.Following,
@@ -133,16 +133,16 @@ func PatroniKnowsAnother(id uint64, was []uint64) plan.Safeguard {
 			if len(who) == 0 {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: at,
 				Found: fmt.Sprintf("this may be the last member that Patroni on %s knows; "+
 					"Patroni reloads the member list within %d min",
 					strings.Join(who, ", "), max(int(left.Minutes()), 1)),
 				Needed: "a Patroni that has reloaded the member list since the new members joined",
 				Hint:   advice.Say("wait that long, then run the same command again"),
-			}.Build()
+			}
 		},
-	}.Build())
+	})
 }
 
 // ForcePatroniDiscovery returns the steps that restart a member that will be removed, while another member
@@ -206,7 +206,7 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 		}
 		c := v.HostOrZero(name).PatroniClient()
 		unit := strings.TrimSuffix(c.Unit, ".service")
-		all = append(all, plan.RefusalSpec{
+		all = append(all, &plan.Refusal{
 			Host:   name,
 			Found:  found,
 			Needed: "a Patroni that was started with the endpoint of a remaining member",
@@ -214,7 +214,7 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 			Hint: advice.Say("restart Patroni on this host (on a primary, switch over first) with %s, "+
 				"then run the same command again", advice.RunOnHost(name, shell.Join("systemctl", "restart", unit)).Interrupting(c.Path)),
 			Permanent: true,
-		}.Build())
+		})
 	}
 	return all.OrElse(nil)
 }

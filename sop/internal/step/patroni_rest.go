@@ -16,7 +16,7 @@ import (
 // instances that may become primaries. The others are compared by their files, and systemd can start PostgreSQL
 // if an API denies that.
 func CanResumePatroni(snapshot view.Saved) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PatroniAPI,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
@@ -30,17 +30,17 @@ func CanResumePatroni(snapshot view.Saved) plan.Safeguard {
 					if credentials := i.Config.REST.Credentials; o.NeedsRoot {
 						return &view.Hidden{Host: i.Host, Path: cmp.Or(credentials.Key, credentials.Cert)}
 					}
-					refusals = append(refusals, plan.RefusalSpec{
+					refusals = append(refusals, &plan.Refusal{
 						Host:   i.Host,
 						Found:  fmt.Sprintf("the REST API of %s cannot be used: %s", i, o.Problem),
 						Needed: "its report that it has read the pause, and that it leads",
 						Hint:   advice.Say("check " + o.Check + ", and run the command again. Patroni reads " + i.Config.Path),
-					}.Build())
+					})
 				}
 			}
 			return refusals.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 func mayBeChosen(v view.View, s recovery.Scope, i recovery.Instance) bool {

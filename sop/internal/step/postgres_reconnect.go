@@ -106,20 +106,20 @@ const rejectionRemedy = "create its user and role in etcd, or correct the login 
 // vipManagerAccepted checks that the members accept the request that vip-manager on a host makes at
 // its start. Until one answers it, the VIP is down. The step must read fact.VIPManagerProbes.
 func vipManagerAccepted(h string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.ClientReaches, Show: show.Call(advice.StatusAsRoot()),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientReaches, Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
 			p := vipManagerRejection(v, h)
 			if p == nil {
 				return nil
 			}
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: h,
 				Found: fmt.Sprintf("%s rejects %s, so a restart could take the VIP down: %s",
 					p.Endpoint, p.Client(), p.Reason),
 				Needed: "a vip-manager that can read the leader key",
 				Hint:   advice.Say(rejectionRemedy + ", and run the same command again"),
-			}.Build()
-		}}.Build())
+			}
+		}})
 }
 
 // RepairVIPs returns the steps that restart each vip-manager that is older than the running
@@ -227,7 +227,7 @@ func mayTakeVIP(p health.PostgresView, h string) plan.Safeguard {
 		ip, _ := vipConfig(v, h)
 		for _, other := range p.Hosts {
 			if h == now.Leader && other != h && !view.IsLoopback(ip) && v.HasAddress(other, ip) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: other,
 					Found: fmt.Sprintf("the VIP %s is still on %s, "+
 						"so a restart on the leader would put it on two hosts",
@@ -235,17 +235,17 @@ func mayTakeVIP(p health.PostgresView, h string) plan.Safeguard {
 					Needed: "no replica with the VIP",
 					Hint: advice.Say("start vip-manager on " + other +
 						", or remove the address there, and run the same command again"),
-				}.Build()
+				}
 			}
 		}
 		if err := checkLeaderKey(now); err != nil {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   p.Hosts[len(p.Hosts)-1],
 				Found:  err.Error(),
 				Needed: "a PostgreSQL leader that holds its leader key in etcd",
 				Hint: advice.Say("etcd is running; see Patroni's log, repair the PostgreSQL cluster, " +
 					"and run the same command again"),
-			}.Build()
+			}
 		}
 		return nil
 	}
@@ -364,12 +364,12 @@ func listsLiveVoter(h string) plan.Safeguard {
 		if hasLiveVoter(v, h, endpoints) || hv.IsBehindProxy(c.Path) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   h,
 			Found:  "none of the endpoints of vip-manager answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
 			Needed: "an available voter in its endpoint list",
 			Hint:   advice.Say("update the list: %s", advice.ReloadConfig().With(advice.FlagVIPs)),
-		}.Build()
+		}
 	}
 	return s
 }

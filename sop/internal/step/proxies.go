@@ -26,7 +26,7 @@ func DescribeProxy(p view.Proxy) string {
 
 // ProxiesKnowAnother checks that each proxy forwards to a running voter besides the one to be removed.
 func ProxiesKnowAnother(id uint64) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.ProxyKnows, Passing: plan.Looking, Holds: func(v view.View) error {
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ProxyKnows, Passing: plan.Looking, Holds: func(v view.View) error {
 		leaving, isListed := v.ByID(id)
 		if !isListed || !v.Alive(leaving) {
 			return nil // no proxy depends on it
@@ -46,14 +46,14 @@ func ProxiesKnowAnother(id uint64) plan.Safeguard {
 			if hasAnswered(leaving) {
 				found = "only this member answers through " + DescribeProxy(p)
 			}
-			all = append(all, plan.RefusalSpec{
+			all = append(all, &plan.Refusal{
 				Host:   v.HostOf(leaving),
 				Found:  found,
 				Needed: "a proxy that forwards to a member that stays",
 				Hint: advice.Say("set the proxy's list to " + strings.Join(addresses, ",") +
 					", and reload the proxy; then run the same command again"),
-			}.Build())
+			})
 		}
 		return all.OrElse(nil)
-	}}.Build())
+	}})
 }

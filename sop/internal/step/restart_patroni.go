@@ -112,12 +112,12 @@ func listsNewMember(i recovery.Instance) plan.Safeguard {
 		if hasLiveVoter(v, i.Host, endpoints) || h.IsBehindProxy(i.Config.Path) {
 			return nil
 		}
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Host:   i.Host,
 			Found:  "none of the endpoints of Patroni answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
 			Needed: "an available voter in its endpoint list",
 			Hint:   advice.Say("correct " + i.Config.Path + " or the variable that overrides it, and run the same command again"),
-		}.Build()
+		}
 	}
 	return s
 }

@@ -21,22 +21,22 @@ import (
 // InventorySettingsValid requires that the etcd settings in the inventory are valid, and that no host has a
 // value of its own that cannot be applied.
 func InventorySettingsValid() plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.InventorySettings, Show: show.Shell("grep -A 9 etcd_extra_config %s", show.Inventory()),
+	return plan.Safeguard{Name: safeguard.InventorySettings, Show: show.Shell("grep -A 9 etcd_extra_config %s", show.Inventory()),
 		Holds: func(v view.View) error {
 			for _, h := range slices.Concat(v.Wanted.Hosts, v.Newcomers) {
 				if _, err := plan.WantedSettings(v, h.Name); err != nil {
-					return plan.RefusalSpec{
+					return &plan.Refusal{
 						Found:  err.Error(),
 						Needed: "settings that etcd knows",
 						Hint:   advice.Say("correct " + view.FilesWithVariables(v, varname.ExtraConfig)),
-					}.Build()
+					}
 				}
 			}
 			if unequal, found := plan.FindUnequalValue(v); found {
 				return refuseUnequalValue(unequal)
 			}
 			return nil
-		}}.Build()
+		}}
 }
 
 // VariablesEqual requires that no host has its own value of some variables, of which a run uses only one value.
@@ -54,14 +54,14 @@ func refuseUnequalValue(u plan.UnequalValue) error {
 	if settings.Lookup(u.Name).Class != settings.Unknown {
 		hint += "; a host's " + plan.ExtraConfigVariable + " replaces the group's, so it has to repeat the group's entries"
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host: u.Host,
 		Found: fmt.Sprintf("the inventory does not set %s alike for %s and %s, but all members need the same value",
 			u.Name, u.Other, u.Host),
 		Show:   advice.Run(advice.TargetInventoryCheck),
 		Needed: "one value of " + u.Name + " for all members",
 		Hint:   advice.Say(hint),
-	}.Build()
+	}
 }
 
 // checkTiming refuses an election timeout and a heartbeat interval with which etcd does not start.
@@ -77,12 +77,12 @@ func checkTiming(v view.View, name string, values settings.Values) error {
 }
 
 func refuseUnusable(v view.View, name, format string, args ...any) error {
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  fmt.Sprintf(format, args...),
 		Needed: "settings that etcd can run with",
 		Hint:   advice.Say("correct " + view.FilesWithVariables(v, varname.Settings()...)),
-	}.Build()
+	}
 }
 
 // NewClusterSafeguards are the safeguards on the settings of the new cluster with a token. They judge the View
@@ -123,12 +123,12 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 	h := v.HostOrZero(name)
 	for _, f := range plan.SettingFiles(v.LayoutOn(name), wanted) {
 		if h.Facts.Sums[f.Path] == "" {
-			return cmp.Or(view.CheckReadableOn(v, name, f.Path), error(plan.RefusalSpec{
+			return cmp.Or(view.CheckReadableOn(v, name, f.Path), error(&plan.Refusal{
 				Host:   name,
 				Found:  fmt.Sprintf("%s names %s, which is not on %s", f.Key, f.Path, name),
 				Needed: "the files that settings name",
 				Hint:   advice.Say("put it on every member's host first"),
-			}.Build()))
+			}))
 		}
 	}
 	gone := version.Etcd(h.Facts.Etcd.Version).RemovedSettings()
@@ -160,7 +160,7 @@ func ApplyInventory(v view.View, name string) []plan.Step {
 // SettingsEditable requires that the inventory's settings can be written on a host, and that its etcd
 // accepts the result.
 func SettingsEditable(name string) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.SettingsEditable, Show: show.OnHost("systemctl cat %s; cat %s", show.Unit(), show.Conf()),
+	return plan.Safeguard{Name: safeguard.SettingsEditable, Show: show.OnHost("systemctl cat %s; cat %s", show.Unit(), show.Conf()),
 		Holds: func(v view.View) error {
 			if guard.SettingsApplied(name)(v) == nil {
 				return nil
@@ -173,7 +173,7 @@ func SettingsEditable(name string) plan.Safeguard {
 				return err
 			}
 			if size := v.LookAt(name).DBSize; guard.IsNearQuota(size, plan.QuotaIn(values)) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; "+
 						"the cluster would soon raise NOSPACE",
@@ -181,13 +181,13 @@ func SettingsEditable(name string) plan.Safeguard {
 					Needed: "a database of at most 80 % of the quota",
 					Hint: advice.Say("raise etcd_quota_backend_bytes in " +
 						view.FilesWithVariables(v, varname.QuotaBackendBytes)),
-				}.Build()
+				}
 			}
 			if h := v.HostOrZero(name); len(h.Facts.Trials) > 0 {
 				return guard.CheckSettingsTrial(v, name, h.Facts.Etcd.Version, h.Facts.Trials[0])
 			}
 			return nil
-		}}.Build()
+		}}
 }
 
 // SettingsNotes says what a plan changes, so that a run prints and records it.
@@ -245,12 +245,12 @@ func EditSettings(v view.View, a plan.EditSettings, why string) []plan.Step {
 
 // EditPossible requires that an edit of a member's settings has the intended effect.
 func EditPossible(a plan.EditSettings) plan.Safeguard {
-	return plan.SafeguardSpec{
+	return plan.Safeguard{
 		Name: safeguard.SettingsEditable,
 		Show: show.OnHost("systemctl cat %s", show.Unit()),
 		Holds: func(v view.View) error {
 			_, _, err := guard.EditedSettingsFile(a, v)
 			return err
 		},
-	}.Build()
+	}
 }

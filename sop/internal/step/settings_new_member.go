@@ -59,7 +59,7 @@ func PendingSettingWarnings(v view.View, name string) []advice.Note {
 }
 
 func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SameSettings, Show: show.Call(advice.StatusAsRoot()),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SameSettings, Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
 			c := of(v)
 			if len(c.Unknown) > 0 {
@@ -75,15 +75,15 @@ func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.
 				if !v.Votes().HasQuorum() {
 					hint = advice.Say("set the right values in etcd_extra_config, or correct the files on the members")
 				}
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  "the members disagree: " + strings.Join(texts, "; "),
 					Needed: "one value of each setting on all members",
 					Hint:   hint,
-				}.Build()
+				}
 			}
 			return checkSettingsFit(v, name, c)
-		}}.Build())
+		}})
 }
 
 // checkSettingsFit refuses if a host cannot be given some settings.
@@ -133,12 +133,12 @@ func checkSettingsFit(v view.View, name string, c plan.CarriedSettings) error {
 	if len(found) == 0 {
 		return nil
 	}
-	return plan.RefusalSpec{
+	return &plan.Refusal{
 		Host:   name,
 		Found:  name + " cannot get the members' settings: " + strings.Join(found, "; "),
 		Needed: "the same settings on every member",
 		Hint:   advice.Say(strings.Join(hints, "; ")),
-	}.Build()
+	}
 }
 
 // checkPeersAccept checks the certificate that is issued for a host against what the members

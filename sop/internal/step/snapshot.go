@@ -94,14 +94,14 @@ func snapshotFits() plan.Safeguard {
 		size, _ := guard.EstimateCopy(v)
 		need := size + guard.WALPreallocation
 		if room := v.Admin.Room; room > 0 && room < need {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Found: fmt.Sprintf("the admin host has %s free for a snapshot, and the database size is %s",
 					textfmt.Bytes(room), textfmt.Bytes(size)),
 				Needed: textfmt.Bytes(need) + ": the database size, " +
 					"and two WAL segments for an etcd member that may run on the admin host",
 				Hint: advice.Say("free disk space on the admin host, " +
 					"for example by deleting old snapshots in .etcdrill/snapshots"),
-			}.Build()
+			}
 		}
 		return nil
 	}))

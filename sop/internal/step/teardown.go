@@ -68,22 +68,22 @@ func CheckMayReplace(v view.View, clean, protected *bool) error {
 	}
 	switch {
 	case guarded:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.EtcdSafeguard, Host: at[0],
 			Found: fmt.Sprintf("etcd_safeguard is true, and etcd %s on %s",
 				exists, strings.Join(at, ", ")),
 			Hint: advice.Say("the variable protects this cluster; " +
 				"to override it for one run: -safeguard=false"),
 			Show: show.UnitAndData().On(v, at[0]),
-		}.Build()
+		}
 	case !mayClean:
-		return plan.RefusalSpec{
+		return &plan.Refusal{
 			Safeguard: safeguard.EtcdClean, Host: at[0],
 			Found: fmt.Sprintf("etcd_clean is false, and etcd %s on %s",
 				exists, strings.Join(at, ", ")),
 			Hint: advice.Say("to override it for one run: -clean=true"),
 			Show: show.UnitAndData().On(v, at[0]),
-		}.Build()
+		}
 	}
 	return nil
 }

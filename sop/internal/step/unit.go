@@ -84,11 +84,11 @@ func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 				k, cmp.Or(got.Values[key], "unset"), want[key], cmp.Or(got.Sources[key], "the unit"))
 		}
 	}
-	err = plan.RefusalSpec{
+	err = plan.Refusal{
 		Host:   name,
 		Needed: "a unit that takes a member's own settings from " + conf,
 		Hint:   advice.Say("move that setting to " + conf + " on the members, or correct etcd_conf in the inventory"),
-	}.BuildFor(err)
+	}.For(err)
 	s := plan.Check(safeguard.PlainUnit, func(view.View) error { return err })
 	return []plan.Safeguard{s}
 }

@@ -31,13 +31,13 @@ func InstalledVersionMatches(name string) plan.Safeguard {
 	return plan.Check(safeguard.NewcomerVersion, guard.OnHost(name, func(v view.View, facts host.Facts) error {
 		b := facts.Etcd
 		if b.Version == "" {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host: name,
 				Found: fmt.Sprintf("there is no usable etcd at %s%s",
 					v.LayoutOn(name).Binary, guard.ColonSuffix(b.Problem)),
 				Needed: "an installed etcd",
 				Hint:   advice.Say("install the version that the members run"),
-			}.Build()
+			}
 		}
 		return checkMinorVersion(v, name, b.Version, "the host has etcd "+b.Version)
 	}))
@@ -46,13 +46,13 @@ func InstalledVersionMatches(name string) plan.Safeguard {
 func checkMinorVersion(v view.View, name, version, what string) error {
 	for _, l := range v.Looks {
 		if l.Answers() && view.MinorVersion(l.Version) != view.MinorVersion(version) {
-			return plan.RefusalSpec{
+			return &plan.Refusal{
 				Host:   name,
 				Found:  fmt.Sprintf("%s, but the members run %s", what, l.Version),
 				Needed: "the members' minor version",
 				Hint: advice.Say("install the version that the members run, " +
 					"or set it in the inventory so that it is installed: etcd_version: " + l.Version),
-			}.Build()
+			}
 		}
 	}
 	return nil

@@ -124,7 +124,7 @@ func (d DuplicateVIP) Error() string {
 
 // VIPVersionSupported checks that vip-manager is a version that supports etcd's v3 API.
 func VIPVersionSupported(name, cluster string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.VIPManagerVersion, Show: show.OnHost("vip-manager --version"),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.VIPManagerVersion, Show: show.OnHost("vip-manager --version"),
 		Holds: func(v view.View) error {
 			if _, err := view.HostFacts(v, name); err != nil {
 				return err
@@ -134,53 +134,53 @@ func VIPVersionSupported(name, cluster string) plan.Safeguard {
 			ip, _ := vipConfig(v, name)
 			switch {
 			case known && is.Before(2, 0, 0):
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("%s is vip-manager %s, which supports only etcd's v2 API and cannot see "+
 						"the leader key that Patroni writes with etcd3", where, reported),
 					Needed: "vip-manager 2 or newer",
 					Hint:   advice.Say("install a newer vip-manager, or disable its unit: this version cannot have been working"),
-				}.Build()
+				}
 			case reported == "" && (v.HasAddress(name, ip) && checkVIPLocation(v, name, cluster, ip) == nil):
 				return nil // the version is unknown, but it works
 			case reported == "":
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  "the version of vip-manager on this host cannot be determined",
 					Needed: "vip-manager 2 or newer",
 					Hint:   advice.Say("check the version yourself, then add -waive=vip-manager-version:" + name),
-				}.Build()
+				}
 			}
 			return nil
-		}}.Build())
+		}})
 }
 
 // VIPConfigValid checks that vip-manager would accept its current file.
 func VIPConfigValid(name string) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.VIPManagerFile, Show: show.OnHost("less %s", vipManagerFile()),
+	return plan.Safeguard{Name: safeguard.VIPManagerFile, Show: show.OnHost("less %s", vipManagerFile()),
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
 				return err
 			}
 			if _, err := config.ParseVIPManager(facts.Files[plan.VIPManagerClient(v.HostOrZero(name)).Path].Content); err != nil {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:   name,
 					Found:  err.Error(),
 					Needed: "a valid vip-manager configuration",
 					Hint: advice.Say("correct the file; otherwise vip-manager " +
 						"exits and leaves the VIP up and unmanaged"),
-				}.Build()
+				}
 			}
 			return nil
-		}}.Build()
+		}}
 }
 
 // VIPManagersRun checks that no vip-manager of a PostgreSQL cluster has failed. The error that
 // made one exit at startup may make the next one exit too, and there may be no old file to
 // roll back to.
 func VIPManagersRun(p health.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
+	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.VIPManagersRun,
 		Show: show.OnHost("journalctl -u %s -n 40", VIPManagerUnit()),
 		Holds: func(v view.View) error {
@@ -189,17 +189,17 @@ func VIPManagersRun(p health.PostgresView) plan.Safeguard {
 				hv := v.HostOrZero(h)
 				c := plan.VIPManagerClient(hv)
 				if u := hv.Facts.Units[c.Unit]; u.Active == "failed" && !c.IsOnlyInstalled(hv.Facts) {
-					all = append(all, plan.RefusalSpec{
+					all = append(all, &plan.Refusal{
 						Host:   h,
 						Found:  "vip-manager has failed" + guard.ExitStatusSuffix(u),
 						Needed: "a running vip-manager before the rotation continues",
 						Hint:   advice.Say("correct the error in its log, start it, and run the same command again"),
-					}.Build())
+					})
 				}
 			}
 			return all.OrElse(nil)
 		},
-	}.Build())
+	})
 }
 
 // VIPOf returns the VIP in a host's vip-manager file, or the inventory's if only root can read that file.

@@ -15,7 +15,7 @@ type Declaration struct {
 	Topic  string
 	Checks string // what it does, in Markdown; it begins with a verb such as "refuses"
 	Risk   string // of waiving it, in plain text; empty if it cannot be waived
-	// ByHand is how an administrator makes its check. A plan.SafeguardSpec may have another Show.
+	// ByHand is how an administrator makes its check. A plan.Safeguard may have another Show.
 	ByHand show.Line
 	// Show is a command that shows the problem, for a refusal that a Plan method returns.
 	Show advice.Command

@@ -72,7 +72,10 @@ func (l Line) On(v view.View, host string) advice.Command {
 	return advice.RunOnHost(host, c.Shell)
 }
 
-// String returns the command with placeholders, for the public field Safeguard.Show.
+// IsEmpty reports whether l is the zero Line.
+func (l Line) IsEmpty() bool { return l.format == "" && l.build == nil }
+
+// String returns the command with placeholders.
 func (l Line) String() string {
 	var words []string
 	for _, value := range l.values {

@@ -165,8 +165,8 @@ func describeCalls(commands []advice.Command) string {
 func obstacleText(r *plan.Refusal) advice.Text {
 	found := strings.TrimSpace(plan.ShortenRPCErrors(r.Found))
 	text := advice.Say("safeguard " + r.Safeguard + " would refuse it now: " + found)
-	if r.Hint != "" {
-		text = text.Add(": ").Join(plan.HintOf(r))
+	if !r.Hint.IsEmpty() {
+		text = text.Add(": ").Join(r.Hint)
 	}
 	return text.Add(".")
 }

@@ -53,7 +53,7 @@ func RawFindings(v view.View) []string {
 // them, or if no member answers.
 func WhyRejected(v view.View) string {
 	if r, ok := guard.CredentialsValid().Holds(v).(*plan.Refusal); ok && !v.Exists() { //nolint:errorlint // Holds does not wrap it
-		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, plan.HintOf(r).String())
+		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, r.Hint.String())
 	}
 	return ""
 }

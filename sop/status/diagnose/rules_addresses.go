@@ -6,7 +6,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -25,7 +24,7 @@ func changedAddresses(v view.View) advice.Finding {
 	if clone := predict.FirstRefusal(v, guard.NoClones(v), nil); clone != nil {
 		f.Message += "; but " + clone.Found
 		f.Cause = advice.UnknownCauseWith("a host of the inventory may be a clone")
-		f.Advise(advice.Say("Do not restore a snapshot yet: ").Join(plan.HintOf(clone)).Add("."))
+		f.Advise(advice.Say("Do not restore a snapshot yet: ").Join(clone.Hint).Add("."))
 		return f
 	}
 	f.Advice = remedy.RebuildCluster(v).Advice

@@ -220,7 +220,7 @@ func TestNoSpaceWhileOneMemberOverstatesItsUse(t *testing.T) {
 		g.Etcd().OverstatesUse = id
 		g.Etcd().Alarms[id] = "NOSPACE"
 		refusal := g.Refusal(g.Operator(), procedure.DisarmAlarm{}, "alarm-cause")
-		require.Contains(g.T, refusal.Hint, "release the unused space")
+		require.Contains(g.T, refusal.Hint.String(), "release the unused space")
 		d := report.ReportOf(g.Examine()).Diagnoses[0]
 		require.Equal(g.T, []string{"etcdrill defrag -least=0", "etcdrill alarm:disarm"}, d.Remedy)
 	})

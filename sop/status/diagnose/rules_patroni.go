@@ -155,7 +155,7 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 		f.Recommend(remedy.Resume(v, p.ResumedBy()))
 		if r, refused := errors.AsType[*plan.Refusal](p.Obstacle(v)); refused && !p.NeedsRoot() {
 			f.Message += ": " + r.Found
-			f.AddText(plan.HintOf(r).AsSentence())
+			f.AddText(r.Hint.AsSentence())
 			f.Advise(f.Remedy().Afterwards())
 		}
 		if choices := remedy.PrimaryChoices(v, p); len(choices) > 0 {

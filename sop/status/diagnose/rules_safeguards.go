@@ -29,7 +29,7 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(v, known, s) {
 			r, _ := errors.AsType[*plan.Refusal](plan.AsRefusal(v, s, err))
 			f := advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err),
-				Advice: advice.Steps{plan.HintOf(r)}}
+				Advice: advice.Steps{r.Hint}}
 			if concernsOnlyProcedures(s.Name) {
 				f.Severity = advice.SeverityInfo
 			}

@@ -157,7 +157,7 @@ func settingsDrift(v view.View) []advice.Finding {
 	}
 	for _, m := range members {
 		for _, r := range plan.RefusalsIn(step.SettingsEditable(m.Host).Holds(v)) {
-			f.AddText(advice.Say("Resolve this: " + r.Found + "; ").Join(plan.HintOf(r)).Add("."))
+			f.AddText(advice.Say("Resolve this: " + r.Found + "; ").Join(r.Hint).Add("."))
 		}
 	}
 	f.Message = "members differ from the inventory: " + strings.Join(texts, "; ")

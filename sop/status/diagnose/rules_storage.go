@@ -73,7 +73,7 @@ func corruptData(v view.View) (all []advice.Finding) {
 			f.AddText(hint)
 		default:
 			f.Message += ": " + r.Found
-			f.AddText(plan.HintOf(r))
+			f.AddText(r.Hint)
 		}
 		all = append(all, f)
 	}

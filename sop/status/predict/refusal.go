@@ -73,11 +73,11 @@ func hostsConnected(names ...string) plan.Safeguard {
 	return plan.Check(safeguard.PeersReach, func(v view.View) error {
 		for _, h := range names {
 			if health.IsDisconnected(v, h) {
-				return plan.RefusalSpec{
+				return &plan.Refusal{
 					Host:  h,
 					Found: h + " cannot connect to any other host",
 					Hint:  advice.Say("open the peer ports between the hosts, in both directions"),
-				}.Build()
+				}
 			}
 		}
 		return nil

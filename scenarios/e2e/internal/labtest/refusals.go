@@ -215,8 +215,8 @@ func (g *Cluster) Refused(t *testing.T, p plan.Procedure, safeguard string, opts
 		require.False(t, r.Changed)
 		require.False(t, res.Changed)
 		require.NotEmpty(t, r.Found)
-		require.NotEmpty(t, r.Hint+r.Needed, "what to do instead")
-		require.NotEmpty(t, r.Show, "the command that shows it")
+		require.NotEmpty(t, r.Hint.String()+r.Needed, "what to do instead")
+		require.NotEmpty(t, r.ShowCommand().String(), "the command that shows it")
 		require.Equal(t, 3, output.ExitStatus(err, res.Changed))
 		return r
 	}

@@ -137,7 +137,7 @@ func TestSurvivorWithAShorterLogNeedsAWaiver(t *testing.T) {
 		g.FallBehind(fake.Hosts[2], 2)
 		r := g.Refused(g.Operator(), g.Survivors(time.Now()), "survivors")
 		require.Contains(t, r.Found, "invalid database")
-		require.Contains(t, r.Hint, "-waive=survivors:"+fake.Hosts[0])
+		require.Contains(t, r.Hint.String(), "-waive=survivors:"+fake.Hosts[0])
 		require.NoFileExists(t, g.File())
 
 		g.Waive = append(g.Waive, fake.LostHosts(fake.Hosts[0])...)
@@ -153,10 +153,10 @@ func TestSurvivorsWithoutADonor(t *testing.T) {
 		powerCut(g, fake.Hosts[:3]...)
 		r := g.Refused(g.Operator(), g.Survivors(time.Now()), "survivors")
 		require.Equal(t, 3, strings.Count(r.Found, "invalid database"))
-		require.Contains(t, r.Hint, "restore FILE")
+		require.Contains(t, r.Hint.String(), "restore FILE")
 
 		g.Waive = append(g.Waive, fake.LostHosts(fake.Hosts[:3]...)...)
-		require.Contains(t, g.Refusal(g.Operator(), g.Survivors(time.Now()), "survivors").Hint, "leave out -waive=survivors:")
+		require.Contains(t, g.Refusal(g.Operator(), g.Survivors(time.Now()), "survivors").Hint.String(), "leave out -waive=survivors:")
 	})
 }
 

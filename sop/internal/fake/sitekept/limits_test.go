@@ -102,7 +102,7 @@ func TestARebuildLocksNoClientOut(t *testing.T) {
 func TestARebuildNeedsRootsPasswordOrConsent(t *testing.T) {
 	onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
 		g.WipeData(members...)
-		require.Contains(g.T, g.Refusal(g.Operator(), rebuild(g), safeguard.RootPassword).Hint, "-auth=false")
+		require.Contains(g.T, g.Refusal(g.Operator(), rebuild(g), safeguard.RootPassword).Hint.String(), "-auth=false")
 		p := rebuild(g)
 		p.NoAuth = true
 		g.Must(p)
