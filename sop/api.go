@@ -252,5 +252,5 @@ func StartMemberStep(v View, host string) Step { return procedure.StartMemberSte
 
 // RunName returns the name of a run's directory. The names sort by start time.
 func RunName(began time.Time, p Procedure) string {
-	return journal.RunName(began, p, procedure.SubjectsOf(p))
+	return journal.RunName(began, p, plan.TraitsOf(p).Subjects)
 }

@@ -49,8 +49,12 @@ type customProcedure struct {
 func (p customProcedure) String() string         { return p.title }
 func (p customProcedure) Unwrap() plan.Procedure { return p.inner }
 
-// FilesToRead is called by the engine.
-func (p customProcedure) FilesToRead() []string { return p.files }
+// Traits implements plan.HasTraits.
+func (p customProcedure) Traits() plan.ProcedureTraits {
+	t := plan.TraitsOf(p.inner)
+	t.Files = p.files
+	return t
+}
 
 func (p customProcedure) Plan(v view.View) (plan.Plan, error) {
 	defer locatePanic(p.title, "Plan")

@@ -15,7 +15,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -114,7 +113,7 @@ func (s *session) run(ctx context.Context, p plan.Procedure) error {
 	if err != nil && res.Changed {
 		// A change that was in flight may have taken effect by now.
 		last, stop := context.WithTimeout(context.WithoutCancel(ctx), s.timeForLastObservation(ctx, err))
-		if v, err := s.site.Observe(last, plan.ScopeOf(p, view.Scope{AllHosts: true, Subjects: procedure.SubjectsOf(p)})); err == nil {
+		if v, err := s.site.Observe(last, plan.ScopeOf(p, view.Scope{AllHosts: true, Subjects: plan.TraitsOf(p).Subjects})); err == nil {
 			res.View = v
 		}
 		stop()

@@ -109,7 +109,7 @@ func argsForTwin(args []string, p plan.Procedure) (err error) {
 	case "restore": // the run in the twin has another working directory
 		args[1], err = filepath.Abs(args[1])
 	case "removeMember": // members of the twin have other IDs
-		hosts := procedure.SubjectsOf(p)
+		hosts := plan.TraitsOf(p).Subjects
 		if len(hosts) == 0 {
 			return exitf(output.ExitUsage, "member %s is on no host of the inventory, so its removal cannot be rehearsed; use -plan for a dry run", args[1])
 		}
@@ -126,7 +126,7 @@ func (s *session) readProduction(ctx context.Context, p plan.Procedure) (*rehear
 	if p != nil { // first, because a capture inspects hosts that the real run would not know
 		pre = s.preflight(ctx, p)
 	}
-	c, err := describe.Capture(ctx, s.site.Observer(), procedure.SubjectsOf(p)...)
+	c, err := describe.Capture(ctx, s.site.Observer(), plan.TraitsOf(p).Subjects...)
 	if errors.Is(err, describe.ErrNothingToCapture) {
 		return &rehearse.Production{}, nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // recordAddressChanges keeps the hosts' old addresses, before a repair or a restore overwrites them.
 func recordAddressChanges(state statedir.Dir, p plan.Procedure, v view.View) error {
-	if !traitsOf(p).Recovers {
+	if !plan.TraitsOf(p).Recovers {
 		return nil
 	}
 	recorded := state.ReadAddressChanges()

@@ -28,7 +28,7 @@ import (
 // withCertSafeguards refuses a plan before its first change if one of its writes would be refused.
 func withCertSafeguards(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	for _, s := range pl.Steps() {
-		for _, need := range step.CertSafeguards(s.Act, traitsOf(p).CertPurpose) {
+		for _, need := range step.CertSafeguards(s.Act, plan.TraitsOf(p).CertPurpose) {
 			if s.Until(v) != nil && need.Holds(v) != nil {
 				pl.Needs = append(slices.Clip(pl.Needs), need)
 			}
@@ -52,7 +52,7 @@ func (r *run) newCertRule() *certRule {
 		rule.purpose, rule.planned = plan.RestoresCerts, r.undo
 		return rule
 	}
-	rule.purpose = traitsOf(r.procedure).CertPurpose
+	rule.purpose = plan.TraitsOf(r.procedure).CertPurpose
 	rule.planned = r.acts
 	return rule
 }

@@ -261,7 +261,7 @@ func awaitsStart(v view.View, name string, c statedir.Change) bool {
 // checkResumeIsSafe checks the safeguards that a failed change cannot have broken: that the inventory is
 // complete, and that these are its hosts and its cluster. The rollback checks those of a restart itself.
 func (r *run) checkResumeIsSafe(ctx context.Context, name string, v view.View) error {
-	if err := guard.UnknownValues(traitsOf(r.procedure), v); err != nil {
+	if err := guard.UnknownValues(plan.TraitsOf(r.procedure), v); err != nil {
 		return err
 	}
 	pl := plan.Plan{Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClusterIDAsRecorded()}}

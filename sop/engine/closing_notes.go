@@ -99,7 +99,7 @@ func keptPauseNotes(v view.View) (notes []advice.Note) {
 // stoppedClusterNotes name the PostgreSQL clusters that startCluster has left as stopCluster found them.
 func stoppedClusterNotes(p plan.Procedure, v view.View) (notes []advice.Note) {
 	for _, s := range recovery.PausedScopes(v) {
-		if s.StaysStopped() && !traitsOf(p).StopsCluster {
+		if s.StaysStopped() && !plan.TraitsOf(p).StopsCluster {
 			stopped := advice.Notef("%s was stopped before stopCluster, "+
 				"and stays stopped and paused", s.Name()).In(s.Name())
 			notes = append(notes, stopped.Advise(". To use it again, "+
@@ -138,10 +138,10 @@ func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []advice.Note {
 		stoppedClusterNotes(p, v),
 		keptSlotNotes(pl, v),
 	)
-	if traitsOf(p).OnlySaves {
+	if plan.TraitsOf(p).OnlySaves {
 		notes = append(notes, unrestorableNotes(pl, v)...)
 	}
-	if traitsOf(p).CreatesWithoutAuth {
+	if plan.TraitsOf(p).CreatesWithoutAuth {
 		if notice := step.AuthOffNotice(v); notice != "" {
 			notes = append(notes, advice.NewNote("Warning: "+notice).
 				Advise(". To turn it on, run %s", advice.Run(advice.TargetEnableAuth)))
@@ -155,7 +155,7 @@ func FollowUps(p plan.Procedure, pl plan.Plan, v view.View) []advice.Note {
 	if pl.Empty() {
 		return nil // its warnings were the last lines
 	}
-	return slices.Concat(pl.FollowUps(), traitsOf(p).NextPhase(v))
+	return slices.Concat(pl.FollowUps(), plan.TraitsOf(p).NextPhase(v))
 }
 
 // withDisabledUnitWarning names the members that a plan leaves running, and that would not start after a reboot.

@@ -24,9 +24,9 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	enablesAuth := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool {
 		return plan.KindOf(s.Act) == plan.ActEnableAuth && s.Until(v) != nil
 	})
-	target, upgrades := plan.ProcedureAs[plan.VersionTargeter](p)
+	target := plan.TraitsOf(p).TargetVersion
 	mayServeV2 := func(release string) bool { return version.Etcd(release).Lacks(version.OmitsV2API) }
-	dropsV2 := upgrades && !mayServeV2(target.Target()) && slices.ContainsFunc(v.Versions(), mayServeV2)
+	dropsV2 := target != "" && !mayServeV2(target) && slices.ContainsFunc(v.Versions(), mayServeV2)
 	if !enablesAuth && !dropsV2 {
 		return pl
 	}

@@ -10,7 +10,7 @@ import (
 // recordLostHosts notes the hosts that a procedure gives up, so that status goes on looking for their members.
 // The first record of a host stays, because it has the cluster whose data is there.
 func recordLostHosts(state statedir.Dir, p plan.Procedure, v view.View) error {
-	for _, name := range traitsOf(p).LostHosts(v) {
+	for _, name := range plan.TraitsOf(p).LostHosts(v) {
 		if _, isRecorded := view.LostHostNamed(v, name); isRecorded {
 			continue
 		}

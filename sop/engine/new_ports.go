@@ -30,7 +30,7 @@ func (r *run) testNewPorts(ctx context.Context, v view.View) []plan.Safeguard {
 
 // joiningHosts returns the reachable hosts whose members a procedure has yet to promote.
 func joiningHosts(p plan.Procedure, v view.View) (names []string) {
-	if len(subjectsOf(p)) == 0 {
+	if len(plan.TraitsOf(p).Subjects) == 0 {
 		return nil
 	}
 	pl, _ := p.Plan(v) // makePlan reports the error

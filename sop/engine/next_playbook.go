@@ -68,8 +68,8 @@ func hostsAfter(pl plan.Plan, v view.View) []string {
 func withBinaryWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	var version string
 	var dangers []view.UndoneValue
-	if upgrade, isUpgrade := plan.ProcedureAs[plan.VersionTargeter](p); isUpgrade && !pl.Empty() {
-		version = upgrade.Target()
+	if target := plan.TraitsOf(p).TargetVersion; target != "" && !pl.Empty() {
+		version = target
 		dangers = view.UnpinnedVersion(v, version)
 	} else if v.Admin.Binary != nil {
 		version = v.Admin.Binary.Version

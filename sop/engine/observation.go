@@ -51,13 +51,12 @@ func (r *run) observeWithEvidence(ctx context.Context, forReal bool) (v view.Vie
 	if err == nil && r.beginReadingPostgres(ctx, v) {
 		v, err = r.observeForPlan(ctx, forReal)
 	}
-	a, ok := plan.ProcedureAs[plan.Awaiter](r.procedure)
-	mayWait := ok && forReal
-	if err != nil || !mayWait || a.Awaits(v) == nil {
+	awaits := plan.TraitsOf(r.procedure).Awaits
+	if err != nil || !forReal || awaits(v) == nil {
 		return v, err
 	}
 	rec := journal.Record{Title: "wait for members", Etcd: true}
-	if _, err := r.waitUntil(ctx, rec, a.Awaits, r.observer.Deadlines[plan.Electing], fact.Scope(fact.EveryHost), v); ctx.Err() != nil {
+	if _, err := r.waitUntil(ctx, rec, awaits, r.observer.Deadlines[plan.Electing], fact.Scope(fact.EveryHost), v); ctx.Err() != nil {
 		return v, err
 	}
 	return r.observeForPlan(ctx, forReal)
@@ -80,7 +79,7 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 		}
 		if plan.StopsOrRestartsEtcd(v, step.Act) && view.ReportOn(v, t.Host).Answers() {
 			stops = true
-			if e.isMeantToReturn(t.Host) || traitsOf(p).StopsCluster {
+			if e.isMeantToReturn(t.Host) || plan.TraitsOf(p).StopsCluster {
 				returning = append(returning, t.Host)
 			}
 		}
@@ -150,20 +149,19 @@ func (r *run) firstSightOfMembers(ctx context.Context) (view.View, error) {
 
 // planScope has every host, and the members' costly answers.
 func (r *run) planScope(forReal bool) view.Scope {
-	_, isDestructive := plan.ProcedureAs[plan.Destructive](r.procedure)
+	traits := plan.TraitsOf(r.procedure)
 	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.ProxyMembers,
 		fact.If(forReal, fact.Hashes),
-		fact.If(isDestructive, fact.Dependents),
-		fact.If(forReal && len(subjectsOf(r.procedure)) > 0, fact.DiskLatency),
+		fact.If(traits.IsDestructive, fact.Dependents),
+		fact.If(forReal && len(traits.Subjects) > 0, fact.DiskLatency),
 	)
 }
 
 // remainingScope has what only an observation of planScope shows to be needed. The files of a host say what
 // else to ask it.
 func (r *run) remainingScope(v view.View, forReal bool) view.Scope {
-	inspector, inspectsBackends := plan.ProcedureAs[plan.BackendInspector](r.procedure)
 	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.OnlyMissing,
-		fact.If(inspectsBackends && inspector.Deep(v), fact.StoredMembers),
+		fact.If(plan.TraitsOf(r.procedure).NeedsStoredMembers(v), fact.StoredMembers),
 		fact.If(forReal, fact.InventoryWritable),
 	)
 }
@@ -288,7 +286,7 @@ func (r *run) scope(facts ...fact.Fact) view.Scope {
 }
 
 // subjects are those of the procedure.
-func (r *run) subjects() fact.Fact { return fact.Subjects(subjectsOf(r.procedure)) }
+func (r *run) subjects() fact.Fact { return fact.Subjects(plan.TraitsOf(r.procedure).Subjects) }
 
 // about is the host of a step or a check, and the subjects of the plan.
 func (r *run) about(host string) fact.Fact {

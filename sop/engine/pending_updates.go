@@ -26,7 +26,7 @@ func recordPendingUpdates(s *observe.Observer, p plan.Procedure, v view.View) er
 		return fmt.Errorf("record the hosts that have clients: %w", err)
 	}
 	pending := PendingUpdates(v)
-	traits := traitsOf(p)
+	traits := plan.TraitsOf(p)
 	changes := traits.ChangesVoters(v)
 	for _, name := range plan.EndpointListHosts(v) {
 		isMissed := changes && !wasInspected(v, name)

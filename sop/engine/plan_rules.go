@@ -160,7 +160,7 @@ func forAnyProcedure(edit func(plan.Plan, view.View) plan.Plan) planEdit {
 }
 
 func withInventorySafeguards(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
-	return guard.WithInventorySafeguards(traitsOf(p), v, pl)
+	return guard.WithInventorySafeguards(plan.TraitsOf(p), v, pl)
 }
 
 func withJournalDamage(pl plan.Plan, v view.View) plan.Plan {

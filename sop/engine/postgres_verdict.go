@@ -61,7 +61,7 @@ func (r *run) awaitPostgres(ctx context.Context, v view.View, timeout time.Durat
 	deadline := r.observer.Now().Add(timeout)
 	for {
 		var hosts []string
-		for _, p := range step.PostgresProblemsOf(traitsOf(r.procedure), r.plan, v) {
+		for _, p := range step.PostgresProblemsOf(plan.TraitsOf(r.procedure), r.plan, v) {
 			if mayPass(p) {
 				hosts = append(hosts, health.PostgresState(v, p.Cluster).Hosts...)
 			}
@@ -86,7 +86,7 @@ func (r *run) awaitPostgres(ctx context.Context, v view.View, timeout time.Durat
 // hasNoProblem holds while PostgreSQL has none of the problems that count.
 func (r *run) hasNoProblem(counts func(step.PostgresProblem) bool) plan.Condition {
 	return func(v view.View) error {
-		problems := step.PostgresProblemsOf(traitsOf(r.procedure), r.plan, v)
+		problems := step.PostgresProblemsOf(plan.TraitsOf(r.procedure), r.plan, v)
 		if i := slices.IndexFunc(problems, counts); i >= 0 {
 			return errors.New(problems[i].WithRemedy(v))
 		}

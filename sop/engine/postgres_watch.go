@@ -62,7 +62,7 @@ func (r *run) watchPostgres(ctx context.Context) error {
 		return nil
 	}
 	v := r.view
-	traits := traitsOf(r.procedure)
+	traits := plan.TraitsOf(r.procedure)
 	isRepair := traits.Recovers || traits.PausesPatroni || !recovery.AcceptsWrites(v)
 	instances := instancesToWatch(v, isRepair || v.ReadsPostgresData)
 	if !isRepair { // the run may restart the Patronis of a cluster that it resumes

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -19,7 +20,7 @@ func (r *run) beginReadingPostgres(ctx context.Context, v view.View) bool {
 	if v.Linear && recovery.MayNeedPrecaution(v) {
 		v = observe.AddLiveScopes(ctx, r.observer, v, nil)
 	}
-	if !needsPostgresData(r.procedure, observe.AddPausedScopes(ctx, r.observer, v)) {
+	if !procedure.NeedsPostgresData(r.procedure, observe.AddPausedScopes(ctx, r.observer, v)) {
 		return false
 	}
 	for _, state := range []*observe.RunState{r.observer.Run(), r.Site.Observer().AsLastRun().Run()} {

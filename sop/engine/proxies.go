@@ -13,7 +13,7 @@ import (
 
 // withProxyWarnings says that a change of members leaves the list of each proxy as it is.
 func withProxyWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
-	if pl.Empty() || !traitsOf(p).ChangesVoters(v) {
+	if pl.Empty() || !plan.TraitsOf(p).ChangesVoters(v) {
 		return pl
 	}
 	for _, proxy := range view.Proxies(v) {

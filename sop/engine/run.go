@@ -60,8 +60,10 @@ func (r *Runner) newRun(p plan.Procedure) *run {
 
 // stateFor returns what the observations need to know about a run that begins.
 func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
-	traits := traitsOf(p)
-	state := &observe.RunState{
+	traits := plan.TraitsOf(p)
+	return &observe.RunState{
+		TargetVersion:     traits.TargetVersion,
+		Files:             traits.Files,
 		Waived:            r.Waive,
 		Recovers:          traits.Recovers,
 		Founds:            traits.Founds,
@@ -70,13 +72,6 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 		FailedAttempts:    r.attemptsThatFailed(),
 		FailedDonors:      maps.Clone(r.failedDonors),
 	}
-	if t, ok := plan.ProcedureAs[plan.VersionTargeter](p); ok {
-		state.TargetVersion = t.Target()
-	}
-	if custom, ok := plan.ProcedureAs[interface{ FilesToRead() []string }](p); ok {
-		state.Files = custom.FilesToRead()
-	}
-	return state
 }
 
 // do is a run from its beginning to its end.
@@ -453,7 +448,7 @@ func (r *run) setPlan(pl plan.Plan) {
 // A later stop of its members would otherwise look like the work of that restore.
 func (r *run) forgetAbandonedRestore() {
 	begun := r.view.Admin.Restoring
-	if begun == nil || begun.Done || traitsOf(r.procedure).Restores {
+	if begun == nil || begun.Done || plan.TraitsOf(r.procedure).Restores {
 		return
 	}
 	if health.OldClusterServes(*begun, r.view) && !health.RestoreIsUnderWay(*begun, r.view) {

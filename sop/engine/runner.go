@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -71,15 +72,14 @@ var ErrPlanChanged = errors.New("the plan has changed")
 // applies only before the first step, because the procedure itself may produce the state that
 // it forbids.
 func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
-	if err := guard.UnknownValues(traitsOf(p), v); err != nil {
+	traits := plan.TraitsOf(p)
+	if err := guard.UnknownValues(traits, v); err != nil {
 		return plan.Plan{}, err
 	}
-	if r, ok := plan.ProcedureAs[plan.Prechecker](p); ok {
-		if err := r.Refuses(v); err != nil {
-			return plan.Plan{}, err
-		}
+	if err := traits.Precheck(v); err != nil {
+		return plan.Plan{}, err
 	}
-	pl, err := fullPlan(p, v)
+	pl, err := procedure.FullPlan(p, v)
 	plan.SetConfRenderer(&pl, renderOwnFile)
 	for _, rule := range planRules() {
 		pl = rule.apply(p, pl, v)

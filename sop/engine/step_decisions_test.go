@@ -127,7 +127,9 @@ func TestSteadySince(t *testing.T) {
 // awaitingProcedure waits for members before it is planned.
 type awaitingProcedure struct{ stubProcedure }
 
-func (awaitingProcedure) Awaits(view.View) error { panic("there is no observation to wait on") }
+func (awaitingProcedure) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{Awaits: func(view.View) error { panic("there is no observation to wait on") }}
+}
 
 func TestNoWaitAfterAFailedObservation(t *testing.T) {
 	r := newStubRun(t, Voters(3).View()).withoutObservations()

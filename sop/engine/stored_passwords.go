@@ -30,7 +30,7 @@ const (
 
 // passwordsMatch returns a failing safeguard if a client would log in as an existing user with another password.
 func (r *run) passwordsMatch(ctx context.Context, v view.View) []plan.Safeguard {
-	if !traitsOf(r.procedure).EnablesAuth {
+	if !plan.TraitsOf(r.procedure).EnablesAuth {
 		return nil
 	}
 	logins := untestedLogins(v)

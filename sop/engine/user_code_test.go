@@ -107,7 +107,9 @@ const markerFile = "/etc/etcd/maintenance"
 
 type markingProcedure struct{ ownProcedure }
 
-func (markingProcedure) FilesToRead() []string { return []string{markerFile} }
+func (markingProcedure) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{Files: []string{markerFile}}
+}
 
 func TestOwnProcedureSeesItsOwnFile(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {

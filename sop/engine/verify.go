@@ -103,7 +103,7 @@ func newMembersAnswer(p plan.Procedure, pl plan.Plan, v view.View) error {
 			hosts = append(hosts, a.Host)
 		}
 	}
-	hosts = append(hosts, traitsOf(p).NewMembers(v)...)
+	hosts = append(hosts, plan.TraitsOf(p).NewMembers(v)...)
 	for _, h := range hosts {
 		if _, listed := v.At(h); !listed {
 			continue // the plan reports that

@@ -26,7 +26,7 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	began := now.Add(-time.Minute)
 	for i, p := range []plan.Procedure{procedure.MoveLeadership{From: fake.Hosts[0]}, procedure.Restart{}, procedure.RemoveMember{Host: fake.Hosts[1]}} {
 		s := (&observe.Site{State: dir, Group: "b", Now: func() time.Time { return began }}).Observer()
-		file, err := s.StateDir().BeginRun(journal.RunName(began.Add(time.Duration(i)), p, procedure.SubjectsOf(p)))
+		file, err := s.StateDir().BeginRun(journal.RunName(began.Add(time.Duration(i)), p, plan.TraitsOf(p).Subjects))
 		require.NoError(t, err)
 		r := &engine.Runner{Site: s.Site, Journal: file}
 		r.InitState()

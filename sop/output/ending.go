@@ -357,7 +357,7 @@ func (o Ending) postgresProblem() string {
 }
 
 func (o Ending) postgresProblems() []step.PostgresProblem {
-	return step.PostgresProblemsOf(procedure.TraitsOf(o.Procedure), o.Result.Plan, o.Result.View)
+	return step.PostgresProblemsOf(plan.TraitsOf(o.Procedure), o.Result.Plan, o.Result.View)
 }
 
 // onlyPostgresRemains reports whether the run has failed after its work on etcd was done.
@@ -373,7 +373,7 @@ func (o Ending) needsOnlyRemedies() bool {
 // locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {
 	a := view.ReportedAuth(o.Result.View)
-	return procedure.TraitsOf(o.Procedure).EnablesAuth && (a == nil || a.On)
+	return plan.TraitsOf(o.Procedure).EnablesAuth && (a == nil || a.On)
 }
 
 // observed reports whether the run got as far as observing the cluster.
@@ -390,7 +390,7 @@ func (o Ending) hasSeenNoCluster() bool {
 
 // expectsNoCluster reports whether the procedure leaves no running cluster on purpose, or had none.
 func (o Ending) expectsNoCluster() bool {
-	traits := procedure.TraitsOf(o.Procedure)
+	traits := plan.TraitsOf(o.Procedure)
 	return traits.RemovesCluster || traits.StopsCluster || o.observed() && health.NeverCreated(o.Result.View)
 }
 

@@ -32,13 +32,13 @@ func (o Ending) obstacle() *plan.Refusal {
 	if o.Err == nil || errors.Is(o.Err, engine.ErrPlanChanged) || len(v.Hosts) == 0 {
 		return nil
 	}
-	if a, ok := plan.ProcedureAs[plan.Awaiter](o.Procedure); ok && a.Awaits(v) != nil && o.interrupted() {
+	if o.interrupted() && plan.TraitsOf(o.Procedure).Awaits(v) != nil {
 		return nil // the next run waits for that
 	}
 	if !o.Result.Changed && o.interrupted() {
 		return nil
 	}
-	p, err := o.Procedure.Plan(v) // its Prechecker may forbid the state that this run created
+	p, err := o.Procedure.Plan(v) // its precheck may forbid the state that this run created
 	if r, refused := errors.AsType[*plan.Refusal](err); refused {
 		return r
 	}

@@ -91,9 +91,5 @@ func lacksMemberFacts(v view.View, name string) bool {
 // isAwaited reports whether a call would first wait for a member that the run has just restarted.
 func isAwaited(v view.View, call advice.Command) bool {
 	p, isKnown := predict.ProcedureOf(call, v)
-	if !isKnown {
-		return false
-	}
-	awaiter, waits := plan.ProcedureAs[plan.Awaiter](p)
-	return waits && awaiter.Awaits(v) != nil
+	return isKnown && plan.TraitsOf(p).Awaits(v) != nil
 }

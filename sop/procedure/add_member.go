@@ -24,30 +24,33 @@ type AddMember struct {
 // String implements Procedure.
 func (p AddMember) String() string { return "addMember " + p.Host }
 
-func (p AddMember) traits() plan.ProcedureTraits {
-	t := plan.ProcedureTraits{
+// Traits implements plan.HasTraits.
+func (p AddMember) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Subjects:      p.subjects(),
+		Precheck:      p.precheck,
 		ChangesVoters: inEveryView,
 		NewMembers:    func(view.View) []string { return p.hosts() },
 	}
-	if validateTargets(p.hosts()) == nil {
-		t.Subjects = p.hosts()
+}
+
+func (p AddMember) subjects() []string {
+	if validateTargets(p.hosts()) != nil {
+		return []string{p.Host}
 	}
-	return t
+	return p.hosts()
 }
 
 func (p AddMember) hosts() []string { return strings.Split(p.Host, ",") }
 
-// Subject implements SingleHost.
-func (p AddMember) Subject() string { return p.Host }
-
 // Asks implements ScopeWidener.
 func (p AddMember) Asks(s *view.Scope) { s.ToolsOnSubjectsOnly = true }
 
-// Refuses implements Prechecker. It refuses a host that is already a voter, unless the
+// precheck refuses a host that is already a voter, unless the
 // member has never started, was added from this admin host or within a day, or is missing
 // from the inventory. In those cases this is a rerun, perhaps from another admin host, and
 // endpoint lists may still need an update.
-func (p AddMember) Refuses(v view.View) error {
+func (p AddMember) precheck(v view.View) error {
 	for _, h := range p.hosts() {
 		if hasRunningVoter(v, h) && inInventory(v, h) && !step.IsNewMember(v, h) {
 			m, _ := v.At(h)

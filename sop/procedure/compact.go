@@ -30,10 +30,13 @@ func (p Compact) String() string {
 	return fmt.Sprintf("compact to revision %d", p.Revision)
 }
 
-func (p Compact) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
-
-// Lossy implements Destructive.
-func (p Compact) Lossy() {}
+// Traits implements plan.HasTraits.
+func (p Compact) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		IsDestructive:  true,
+		IgnoresClients: true,
+	}
+}
 
 // Asks implements ScopeWidener: it needs each member's compacted revision.
 func (p Compact) Asks(s *view.Scope) { s.Compacted = true }

@@ -59,8 +59,15 @@ func (p CreateCluster) String() string {
 	return s
 }
 
-func (p CreateCluster) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{ChangesVoters: inEveryView, Founds: true, CreatesWithoutAuth: !p.Auth, PausesPatroni: true}
+// Traits implements plan.HasTraits.
+func (p CreateCluster) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		IsDestructive:      true,
+		ChangesVoters:      inEveryView,
+		Founds:             true,
+		CreatesWithoutAuth: !p.Auth,
+		PausesPatroni:      true,
+	}
 }
 
 // Asks implements ScopeWidener.
@@ -76,9 +83,6 @@ func overrideFlags(clean, protected *bool) string {
 	}
 	return s
 }
-
-// Lossy implements Destructive.
-func (p CreateCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {

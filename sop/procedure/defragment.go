@@ -47,7 +47,13 @@ const minUnusedShare = 0.45
 // String implements Procedure.
 func (p Defragment) String() string { return "defrag" }
 
-func (p Defragment) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
+// Traits implements plan.HasTraits.
+func (p Defragment) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Awaits:         step.RunningMembersAnswer,
+		IgnoresClients: true,
+	}
+}
 
 // Plan implements Procedure.
 func (p Defragment) Plan(v view.View) (plan.Plan, error) {
@@ -81,10 +87,6 @@ func (p Defragment) Plan(v view.View) (plan.Plan, error) {
 	}
 	return pl, nil
 }
-
-// Awaits implements Awaiter: it waits for a member that is still defragmenting after an
-// interrupted run.
-func (p Defragment) Awaits(v view.View) error { return step.RunningMembersAnswer(v) }
 
 // minFreed returns how many bytes the defragmentation of a member must free.
 func (p Defragment) minFreed() int64 { return max(p.Least, LeastEver) }

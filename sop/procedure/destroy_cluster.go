@@ -19,12 +19,13 @@ func (p DestroyCluster) String() string {
 	return "destroyCluster" + overrideFlags(p.Clean, p.Safeguard)
 }
 
-func (p DestroyCluster) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{RemovesCluster: true}
+// Traits implements plan.HasTraits.
+func (p DestroyCluster) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		IsDestructive:  true,
+		RemovesCluster: true,
+	}
 }
-
-// Lossy implements Destructive.
-func (p DestroyCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p DestroyCluster) Plan(v view.View) (plan.Plan, error) {

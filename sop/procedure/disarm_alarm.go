@@ -19,7 +19,8 @@ type DisarmAlarm struct{}
 // String implements Procedure.
 func (p DisarmAlarm) String() string { return "alarm:disarm" }
 
-func (p DisarmAlarm) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
+// Traits implements plan.HasTraits.
+func (p DisarmAlarm) Traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
 
 // Asks implements ScopeWidener: it needs the members' hashes to judge a CORRUPT alarm.
 func (p DisarmAlarm) Asks(s *view.Scope) { s.Hash = true }

@@ -26,15 +26,18 @@ type EnableAuth struct{}
 // String implements Procedure.
 func (p EnableAuth) String() string { return "enableAuth" }
 
-func (p EnableAuth) traits() plan.ProcedureTraits { return plan.ProcedureTraits{EnablesAuth: true} }
+// Traits implements plan.HasTraits.
+func (p EnableAuth) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		IsDestructive: true,
+		EnablesAuth:   true,
+	}
+}
 
 // Asks implements ScopeWidener: it needs the users and roles. etcd sends these requests
 // through its raft log, as it does a login, but they change no data. The clients'
 // certificates show whether etcd's gateway will reject them.
 func (p EnableAuth) Asks(s *view.Scope) { s.Auth, s.Trust = true, s.Trust || s.AllHosts }
-
-// Lossy implements Destructive.
-func (p EnableAuth) Lossy() {}
 
 // Plan implements Procedure.
 func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {

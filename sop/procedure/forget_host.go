@@ -24,8 +24,12 @@ type ForgetHost struct {
 // String implements Procedure.
 func (p ForgetHost) String() string { return "forgetHost " + strings.Join(p.Hosts, ",") }
 
-func (p ForgetHost) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{LostHosts: p.stillInInventory}
+// Traits implements plan.HasTraits.
+func (p ForgetHost) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Precheck:  p.precheck,
+		LostHosts: p.stillInInventory,
+	}
 }
 
 // stillInInventory are the hosts that the inventory still has.
@@ -34,9 +38,9 @@ func (p ForgetHost) stillInInventory(v view.View) []string {
 		func(h string) bool { return guard.InventoryOmits(h)(v) == nil })
 }
 
-// Refuses implements Prechecker. It refuses a host that is not in the inventory, unless
+// precheck refuses a host that is not in the inventory, unless
 // this repeats an earlier run.
-func (p ForgetHost) Refuses(v view.View) error {
+func (p ForgetHost) precheck(v view.View) error {
 	if slices.Contains(v.Admin.Begun, p.String()) {
 		return nil
 	}

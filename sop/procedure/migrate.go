@@ -35,16 +35,21 @@ type Migrate struct {
 // String implements Procedure.
 func (p Migrate) String() string { return "migrate " + strings.Join(p.Hosts, ",") }
 
-func (p Migrate) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{ChangesVoters: inEveryView, NewMembers: p.newMembers}
+// Traits implements plan.HasTraits.
+func (p Migrate) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Subjects:      p.subjects(),
+		Precheck:      p.precheck,
+		ChangesVoters: inEveryView,
+		NewMembers:    p.newMembers,
+	}
 }
 
 func (p Migrate) newMembers(v view.View) []string {
 	return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return !step.IsNewMember(v, h) })
 }
 
-// Subjects implements MultiHost.
-func (p Migrate) Subjects() []string {
+func (p Migrate) subjects() []string {
 	if validateTargets(p.Hosts) != nil {
 		return nil
 	}
@@ -55,11 +60,11 @@ func (p Migrate) Subjects() []string {
 // their data.
 func (p Migrate) Asks(s *view.Scope) { s.Hash = s.Hash || s.AllHosts }
 
-// Refuses implements Prechecker. It refuses if the hosts already are the voters, unless
+// precheck refuses if the hosts already are the voters, unless
 // this is a rerun: the migration was started from this admin host, another admin host
 // added one of them within a day, or the inventory lists different hosts. It also accepts the
 // way back from an unfinished run.
-func (p Migrate) Refuses(v view.View) error {
+func (p Migrate) precheck(v view.View) error {
 	if validateTargets(p.Hosts) != nil || !v.Exists() || p.wasStartedHere(v) || p.leadsBack(v) {
 		return nil
 	}
@@ -105,7 +110,7 @@ func (p Migrate) Plan(v view.View) (plan.Plan, error) {
 	pl := r.plan(v)
 	pl.Needs = append(r.safeguards(v, guard.ClusterSafeguards(r.hosts()...)), pl.Needs...)
 	plan.Warn(&pl, v, p.sizeWarnings(v, r)...)
-	pl.Subjects = p.Subjects()
+	pl.Subjects = p.subjects()
 	pl.GiveUp = giveUpCommand(p, v, p.Hosts, r.dead)
 	return step.UnlessDone(pl, v), nil
 }

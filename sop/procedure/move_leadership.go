@@ -34,7 +34,8 @@ func (p MoveLeadership) String() string {
 	return "moveLeader from " + p.From
 }
 
-func (p MoveLeadership) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p MoveLeadership) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{IgnoresClients: true}
 }
 

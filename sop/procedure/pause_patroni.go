@@ -26,7 +26,8 @@ type PausePatroni struct {
 // String implements Procedure.
 func (p PausePatroni) String() string { return "pausePatroni " + p.Scope }
 
-func (p PausePatroni) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p PausePatroni) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{PausesPatroni: true, LeavesPatroniPaused: true}
 }
 

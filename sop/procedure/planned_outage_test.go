@@ -629,12 +629,12 @@ func TestRecordOfTheStop(t *testing.T) {
 func TestStopClusterAwaitsTheEndOfAnElection(t *testing.T) {
 	onSite(t, func(s site) {
 		v := s.Look()
-		require.NoError(s.T, stopCluster.Awaits(v))
+		require.NoError(s.T, stopCluster.Traits().Awaits(v))
 		v.Linear = false
-		require.ErrorContains(s.T, stopCluster.Awaits(v), "no leader")
+		require.ErrorContains(s.T, stopCluster.Traits().Awaits(v), "no leader")
 		s.StopEtcd(fake.Hosts[:2]...)
 		s.Settle()
-		require.NoError(s.T, stopCluster.Awaits(s.Look()))
+		require.NoError(s.T, stopCluster.Traits().Awaits(s.Look()))
 	})
 }
 

@@ -21,7 +21,7 @@ import (
 // FullPlan returns the plan of a procedure with those precautions.
 func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl, err := p.Plan(v)
-	if err != nil || TraitsOf(p).PausesPatroni || len(plan.PostgresHosts(v)) == 0 {
+	if err != nil || plan.TraitsOf(p).PausesPatroni || len(plan.PostgresHosts(v)) == 0 {
 		return pl, err
 	}
 	repair := repairBy(p, pl, v)

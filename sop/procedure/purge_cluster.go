@@ -26,12 +26,13 @@ type PurgeCluster struct {
 // String implements Procedure.
 func (p PurgeCluster) String() string { return "purgeCluster" }
 
-func (p PurgeCluster) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{RemovesCluster: true}
+// Traits implements plan.HasTraits.
+func (p PurgeCluster) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		IsDestructive:  true,
+		RemovesCluster: true,
+	}
 }
-
-// Lossy implements Destructive.
-func (p PurgeCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {

@@ -23,10 +23,13 @@ type PurgeHost struct{ Host string }
 // String implements Procedure.
 func (p PurgeHost) String() string { return "purgeHost " + p.Host }
 
-func (p PurgeHost) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
-
-// Subject implements SingleHost.
-func (p PurgeHost) Subject() string { return p.Host }
+// Traits implements plan.HasTraits.
+func (p PurgeHost) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Subjects:       []string{p.Host},
+		IgnoresClients: true,
+	}
+}
 
 // Plan implements Procedure.
 func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {

@@ -51,10 +51,16 @@ func (p ReloadConfig) String() string {
 	return s
 }
 
-func (p ReloadConfig) traits() plan.ProcedureTraits { return plan.ProcedureTraits{RepairsVIPs: p.VIPs} }
+// Traits implements plan.HasTraits.
+func (p ReloadConfig) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Awaits:      p.awaitsEarlierRun,
+		RepairsVIPs: p.VIPs,
+	}
+}
 
-// Awaits implements Awaiter, like Restart.Awaits.
-func (p ReloadConfig) Awaits(v view.View) error {
+// awaitsEarlierRun waits for a member that an interrupted run has just restarted.
+func (p ReloadConfig) awaitsEarlierRun(v view.View) error {
 	if !p.Restart {
 		return nil
 	}

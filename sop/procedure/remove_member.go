@@ -41,15 +41,15 @@ type RemoveMember struct {
 // String implements Procedure.
 func (p RemoveMember) String() string { return journal.RemoveMemberTitle(p.Host) }
 
-func (p RemoveMember) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p RemoveMember) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
+		Subjects:      []string{p.Host},
+		Precheck:      p.precheck,
 		RemovesHost:   true,
 		ChangesVoters: func(v view.View) bool { return inEndpointLists(v.At(p.Host)) },
 	}
 }
-
-// Subject implements SingleHost.
-func (p RemoveMember) Subject() string { return p.Host }
 
 // Asks implements ScopeWidener: the plan depends on the members' hashes.
 func (p RemoveMember) Asks(s *view.Scope) {
@@ -57,9 +57,9 @@ func (p RemoveMember) Asks(s *view.Scope) {
 	s.ToolsOnSubjectsOnly = true
 }
 
-// Refuses implements Prechecker. It refuses an unknown host, unless it was removed from
+// precheck refuses an unknown host, unless it was removed from
 // this admin host, which makes this a rerun.
-func (p RemoveMember) Refuses(v view.View) error {
+func (p RemoveMember) precheck(v view.View) error {
 	h := p.Host
 	if _, isOld := view.OldMemberOn(v, h); isOld {
 		return nil

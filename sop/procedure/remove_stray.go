@@ -23,14 +23,16 @@ type removeStray struct {
 // String implements Procedure.
 func (p removeStray) String() string { return "removeMember " + p.argument }
 
-func (p removeStray) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p removeStray) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
+		Precheck:      p.precheck,
 		ChangesVoters: func(v view.View) bool { return inEndpointLists(v.ByID(p.id)) },
 	}
 }
 
-// Refuses returns an error if the argument does not name exactly one member.
-func (p removeStray) Refuses(v view.View) error {
+// precheck returns an error if the argument does not name exactly one member.
+func (p removeStray) precheck(v view.View) error {
 	if _, listed := v.ByID(p.id); listed || p.rerun || !v.Exists() {
 		return nil
 	}

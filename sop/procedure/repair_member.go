@@ -30,7 +30,8 @@ type RepairMember struct {
 // String implements Procedure.
 func (p RepairMember) String() string { return "repairMember " + strings.Join(p.Hosts, ",") }
 
-func (p RepairMember) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p RepairMember) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
 		IgnoresClients: true,
 		Recovers:       true,

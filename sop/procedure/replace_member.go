@@ -30,15 +30,17 @@ type ReplaceMember struct {
 // String implements Procedure.
 func (p ReplaceMember) String() string { return "replaceMember " + p.Old + " " + p.New }
 
-func (p ReplaceMember) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p ReplaceMember) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
+		Subjects:      p.subjects(),
+		Precheck:      p.precheck,
 		ChangesVoters: inEveryView,
 		NewMembers:    func(view.View) []string { return []string{p.New} },
 	}
 }
 
-// Subjects implements MultiHost.
-func (p ReplaceMember) Subjects() []string {
+func (p ReplaceMember) subjects() []string {
 	if p.validate() != nil {
 		return nil
 	}
@@ -48,10 +50,10 @@ func (p ReplaceMember) Subjects() []string {
 // Asks implements ScopeWidener: the plan depends on the members' hashes.
 func (p ReplaceMember) Asks(s *view.Scope) { s.Hash = s.Hash || s.AllHosts }
 
-// Refuses implements Prechecker. It refuses an unknown old host, and a new host that is
+// precheck refuses an unknown old host, and a new host that is
 // already a voter, unless this is a rerun, for example because the new host is missing
 // from the inventory.
-func (p ReplaceMember) Refuses(v view.View) error {
+func (p ReplaceMember) precheck(v view.View) error {
 	if p.validate() != nil || !v.Exists() || slices.Contains(v.Admin.Begun, p.String()) {
 		return nil
 	}
@@ -76,7 +78,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	r := p.relocation(v)
 	pl := r.plan(v)
-	pl.Subjects = p.Subjects()
+	pl.Subjects = p.subjects()
 	pl.Needs = append(r.safeguards(v, p.clusterSafeguards(v, r)), pl.Needs...)
 	if len(r.obsoleteAlarms) > 0 {
 		pl.Needs = withoutPostgresLeader(pl.Needs)

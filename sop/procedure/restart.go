@@ -25,14 +25,16 @@ type Restart struct {
 // String implements Procedure.
 func (p Restart) String() string { return "restart" }
 
-func (p Restart) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
+// Traits implements plan.HasTraits.
+func (p Restart) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		Awaits:         step.RunningMembersAnswer,
+		IgnoresClients: true,
+	}
+}
 
 // Asks implements ScopeWidener.
 func (p Restart) Asks(s *view.Scope) { s.ToolsOnSubjectsOnly = true }
-
-// Awaits implements Awaiter: it waits for a member that an interrupted run has just
-// restarted, instead of treating it as down.
-func (p Restart) Awaits(v view.View) error { return step.RunningMembersAnswer(v) }
 
 // Plan implements Procedure.
 func (p Restart) Plan(v view.View) (plan.Plan, error) {

@@ -56,8 +56,11 @@ func (p Restore) String() string {
 	return s
 }
 
-func (p Restore) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p Restore) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
+		IsDestructive: true,
+		Awaits:        p.awaitsEarlierRun,
 		Recovers:      true,
 		Restores:      true,
 		PausesPatroni: true,
@@ -68,9 +71,6 @@ func (p Restore) traits() plan.ProcedureTraits {
 		},
 	}
 }
-
-// Lossy implements Destructive.
-func (p Restore) Lossy() {}
 
 // Plan implements Procedure.
 func (p Restore) Plan(v view.View) (plan.Plan, error) {

@@ -26,8 +26,8 @@ func (p Restore) recordStranded(r *view.Restoring, v view.View) {
 	}
 }
 
-// Awaits implements Awaiter: a Patroni needs some seconds to notice that the old members are gone.
-func (p Restore) Awaits(v view.View) error {
+// awaitsEarlierRun gives a Patroni the seconds that it needs to notice that the old members are gone.
+func (p Restore) awaitsEarlierRun(v view.View) error {
 	if _, _, mayWork := p.findStranded(v); mayWork != "" {
 		return fmt.Errorf("the old members may still serve Patroni on %s", mayWork)
 	}

@@ -56,8 +56,12 @@ func (p RotateAuthority) String() string {
 	return s
 }
 
-func (p RotateAuthority) traits() plan.ProcedureTraits {
-	t := plan.ProcedureTraits{NextPhase: p.nextPhaseNote}
+// Traits implements plan.HasTraits.
+func (p RotateAuthority) Traits() plan.ProcedureTraits {
+	t := plan.ProcedureTraits{
+		Awaits:    p.awaitsEarlierRun,
+		NextPhase: p.nextPhaseNote,
+	}
 	if p.Stride == view.Sign {
 		t.CertPurpose = plan.SwitchesCA
 	}
@@ -68,8 +72,8 @@ func (p RotateAuthority) traits() plan.ProcedureTraits {
 // clients.
 func (p RotateAuthority) Asks(s *view.Scope) { s.Serving, s.Trust = true, true }
 
-// Awaits implements Awaiter, like Restart.Awaits.
-func (p RotateAuthority) Awaits(v view.View) error {
+// awaitsEarlierRun waits for a member that an interrupted run has just restarted.
+func (p RotateAuthority) awaitsEarlierRun(v view.View) error {
 	if p.Stride == plan.RenewCAPhase {
 		return nil
 	}

@@ -32,7 +32,8 @@ type RotateCerts struct {
 // String implements Procedure.
 func (p RotateCerts) String() string { return "rotateCerts" }
 
-func (p RotateCerts) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p RotateCerts) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{CertPurpose: plan.RenewsCerts}
 }
 

@@ -43,7 +43,8 @@ func (p Snapshot) String() string {
 	return s
 }
 
-func (p Snapshot) traits() plan.ProcedureTraits { return plan.ProcedureTraits{OnlySaves: true} }
+// Traits implements plan.HasTraits.
+func (p Snapshot) Traits() plan.ProcedureTraits { return plan.ProcedureTraits{OnlySaves: true} }
 
 // Asks implements ScopeWidener: it needs the logs of the members that are compared.
 func (p Snapshot) Asks(s *view.Scope) {

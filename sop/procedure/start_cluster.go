@@ -24,7 +24,8 @@ type StartCluster struct{}
 // String implements Procedure.
 func (p StartCluster) String() string { return "startCluster" }
 
-func (p StartCluster) traits() plan.ProcedureTraits {
+// Traits implements plan.HasTraits.
+func (p StartCluster) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{PausesPatroni: true}
 }
 

@@ -25,7 +25,8 @@ type StartMember struct {
 // String implements Procedure.
 func (p StartMember) String() string { return "startMember " + strings.Join(p.Hosts, ",") }
 
-func (p StartMember) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
+// Traits implements plan.HasTraits.
+func (p StartMember) Traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
 
 // Plan implements Procedure.
 func (p StartMember) Plan(v view.View) (plan.Plan, error) {

@@ -27,19 +27,22 @@ type StopCluster struct {
 // String implements Procedure.
 func (p StopCluster) String() string { return "stopCluster" }
 
-func (p StopCluster) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{PausesPatroni: true, StopsCluster: true}
+// Traits implements plan.HasTraits.
+func (p StopCluster) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		IsDestructive: true, // the consent names the clients that lose etcd
+		Awaits:        p.awaitsEarlierRun,
+		PausesPatroni: true,
+		StopsCluster:  true,
+	}
 }
-
-// Lossy implements Destructive, so that the consent names the clients that lose etcd.
-func (p StopCluster) Lossy() {}
 
 // Asks implements ScopeWidener.
 func (p StopCluster) Asks(s *view.Scope) { s.ReadsLiveScopes = true }
 
-// Awaits implements Awaiter. A member that an interrupted run is stopping may be about to end the quorum.
+// awaitsEarlierRun waits for a member that an interrupted run is stopping, which may be about to end the quorum.
 // During an election, the keys of Patroni cannot be read, and a plan would lack the pause.
-func (p StopCluster) Awaits(v view.View) error {
+func (p StopCluster) awaitsEarlierRun(v view.View) error {
 	stopping := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Unit.Active == "deactivating" })
 	if len(stopping) > 0 {
 		return errors.New("etcd is still stopping on " + view.JoinHosts(stopping))

@@ -34,13 +34,19 @@ func (p Upgrade) String() string {
 	return "upgrade " + p.Version
 }
 
-// Target implements VersionTargeter.
-func (p Upgrade) Target() string { return p.Version }
+// Traits implements plan.HasTraits.
+func (p Upgrade) Traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{
+		TargetVersion:      p.Version,
+		NeedsStoredMembers: p.needsStoredMembers,
+		Awaits:             step.RunningMembersAnswer,
+	}
+}
 
-// Deep implements BackendInspector. The stored member lists are needed if the new version
-// uses them and the running one does not. Each member has to send its whole backend, so
+// needsStoredMembers reports whether the new version uses the stored member lists and the running one
+// does not. Each member has to send its whole backend, so
 // they are not read if the upgrade would be refused anyway.
-func (p Upgrade) Deep(v view.View) bool {
+func (p Upgrade) needsStoredMembers(v view.View) bool {
 	to, err := p.targetRelease(v)
 	return err == nil && (p.introduces(to, version.UsesStoredMembers) || to.Has(version.ListsMembersOnlyToRoot))
 }
@@ -49,10 +55,6 @@ func (p Upgrade) Deep(v view.View) bool {
 func (p Upgrade) introduces(to version.Version, t version.Trait) bool {
 	return !p.Down && to.Introduces(t)
 }
-
-// Awaits implements Awaiter: it waits for a member that an interrupted run has just
-// restarted.
-func (p Upgrade) Awaits(v view.View) error { return step.RunningMembersAnswer(v) }
 
 // Plan implements Procedure.
 func (p Upgrade) Plan(v view.View) (plan.Plan, error) {

@@ -24,7 +24,7 @@ type WayBack struct {
 
 // WayBackOf returns the way back from v, for a run that began with one plan and has another left.
 func WayBackOf(p plan.Procedure, began, remaining plan.Plan, v view.View) WayBack {
-	if TraitsOf(p).StopsCluster || TraitsOf(p).LeavesPatroniPaused {
+	if plan.TraitsOf(p).StopsCluster || plan.TraitsOf(p).LeavesPatroniPaused {
 		return WayBack{Command: advice.Run(advice.TargetStartCluster)}
 	}
 	if began.NoCluster && began.Consent != nil {

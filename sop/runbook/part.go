@@ -88,8 +88,11 @@ func (p *part) isBlock() bool   { return len(p.steps) > 0 && p.steps[0].kind == 
 // String is the runbook's title, by which the engine finds the changes of an interrupted run.
 func (p *part) String() string { return p.e.String() }
 
-// Subjects are the hosts that an observation would otherwise leave out.
-func (p *part) Subjects() (hosts []string) {
+// Traits implements plan.HasTraits.
+func (p *part) Traits() plan.ProcedureTraits { return plan.ProcedureTraits{Subjects: p.subjects()} }
+
+// subjects are the hosts that an observation would otherwise leave out.
+func (p *part) subjects() (hosts []string) {
 	v := p.e.site.LastObservation() // a built-in procedure may have changed the inventory
 	for _, s := range p.steps {
 		if s.host != "" && !v.IsMemberHost(s.host) && !v.Wanted.IsClient(s.host) {

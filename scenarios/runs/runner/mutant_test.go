@@ -120,16 +120,10 @@ func TestMutantsOfOneProcedureLeaveOthersAlone(t *testing.T) {
 	}
 }
 
-func TestMutantsKeepTheOptionalMethods(t *testing.T) {
+func TestMutantsKeepTheTraits(t *testing.T) {
 	m, err := MutantNamed("ignore-clocks")
 	require.NoError(t, err)
 	upgrade := m.Procedure(procedure.Upgrade{Version: "3.7.5"})
 	require.IsNotType(t, procedure.Upgrade{}, upgrade)
-	target, ok := plan.ProcedureAs[plan.VersionTargeter](upgrade)
-	require.True(t, ok)
-	require.Equal(t, "3.7.5", target.Target())
-	_, ok = plan.ProcedureAs[plan.BackendInspector](upgrade)
-	require.True(t, ok)
-	_, ok = plan.ProcedureAs[plan.Destructive](upgrade)
-	require.False(t, ok)
+	require.Equal(t, "3.7.5", plan.TraitsOf(upgrade).TargetVersion)
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -41,7 +40,7 @@ func (op *Operator) InterruptAt(n int, p plan.Procedure) string {
 	require.Error(op.Rig.T, ctx.Err(), "%v\n%s", failed, op.Transcript())
 	if res.Changed {
 		var err error
-		scope := plan.ScopeOf(p, view.Scope{AllHosts: true, Subjects: procedure.SubjectsOf(p)})
+		scope := plan.ScopeOf(p, view.Scope{AllHosts: true, Subjects: plan.TraitsOf(p).Subjects})
 		res.View, err = op.Site.AsLastRun().Observe(context.Background(), scope)
 		require.NoError(op.Rig.T, err)
 	}

@@ -36,7 +36,7 @@ func wantsPeerPort(name string) Change {
 // inventoryAllows checks the safeguards that the inventory adds to a plan with one action.
 func inventoryAllows(a plan.Act) plan.Condition {
 	return allHold(func(v view.View) []plan.Safeguard {
-		return guard.WithInventorySafeguards(procedure.TraitsOf(procedure.Restart{}), v, planOf(plan.Step{Act: a})).Needs
+		return guard.WithInventorySafeguards(plan.TraitsOf(procedure.Restart{}), v, planOf(plan.Step{Act: a})).Needs
 	})
 }
 

@@ -50,7 +50,7 @@ func FirstRefusal(v view.View, needs []plan.Safeguard, waived []string) *plan.Re
 // needsOwnObservation reports whether the plan of a call depends on facts that only its own run observes:
 // the binaries of another version, or the files of a CA rotation.
 func needsOwnObservation(v view.View, call advice.Command, p plan.Procedure) bool {
-	_, changesVersion := plan.ProcedureAs[plan.VersionTargeter](p)
+	changesVersion := plan.TraitsOf(p).TargetVersion != ""
 	rotatesCA := call.Calls(advice.TargetRotateCerts) && call.HasArguments() && !health.CAExpired(v)
 	return changesVersion || rotatesCA
 }
