@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -55,7 +56,7 @@ func (w printedWarnings) shorten(lines []string) []string {
 // confirm asks for consent, on the terminal if there is one.
 func (s *session) confirm(ctx context.Context, c plan.Consent, warned printedWarnings) error {
 	if !s.call.Bool("json") {
-		c.Shown = warned.shorten(c.Shown)
+		c.Shown = advice.NewNotes(warned.shorten(c.Lines())...)
 	}
 	agreement := plan.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
 	if isTerminal(s.Stdin) {

@@ -78,7 +78,7 @@ func statusQuotes(id, name, line string) edit {
 	return both(statusFinds(id, name), lastFinding(func(d *report.Diagnosis) {
 		d.Cause = "The cause is not known."
 		d.CauseUnknown = true
-		d.Evidence = []string{line}
+		d.Evidence = advice.NewNotes(line)
 	}))
 }
 

@@ -40,13 +40,14 @@ func (f flagName) String() string { return "-" + string(f) }
 
 // A callFlag is a flag as it is given in a call.
 type callFlag struct {
-	name     flagName // empty for a further word after a flag, which only ParseCall makes
+	name     flagName // empty for a further word after a flag, which only ParseStored makes
 	value    string
 	hasValue bool
 }
 
-// ParseCall reads a call that the public API has as text: Plan.GiveUp.
-func ParseCall(words []string) (a Command) {
+// ParseStored reads a call as a journal has it; see Stored.
+func ParseStored(line string) (a Command) {
+	words := strings.Fields(line)
 	for i, word := range words {
 		text, isFlag := strings.CutPrefix(word, "-")
 		name, value, hasValue := strings.Cut(text, "=")
@@ -141,8 +142,8 @@ func (a Command) NeedsUsersChoice() bool {
 	return slices.ContainsFunc(a.Operands, isPlaceholder) || slices.ContainsFunc(a.flags, hasPlaceholder)
 }
 
-// GiveUp returns a call as Plan.GiveUp has it: words without quotes, which ParseCall reads.
-func (a Command) GiveUp() string { return strings.Join(a.Words(), " ") }
+// Stored returns a call as a journal has it: words without quotes.
+func (a Command) Stored() string { return strings.Join(a.Words(), " ") }
 
 // Words returns the command line of a call, without quotes.
 func (a Command) Words() []string {

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +21,6 @@ func TestParsedCallKeepsItsWords(t *testing.T) {
 		"removeMember h1 -inventory= -waive=spare,clocks -reason=why",
 		"ownTarget -n 3 --long=x h1",
 	} {
-		words := strings.Fields(line)
-		require.Equal(t, words, ParseCall(words).Words())
+		require.Equal(t, line, ParseStored(line).Stored())
 	}
 }

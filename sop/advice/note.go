@@ -33,7 +33,6 @@ const (
 	Information          // it is printed among the warnings, but is not called one
 	Seen                 // evidence for a finding
 	Quote                // evidence that is a line of a program's log
-	Verbatim             // a string from a user's code, or from a stored report; it is printed as it is
 )
 
 // NewNote returns a Warning that is about no single host.
@@ -117,6 +116,9 @@ func (n Note) String() string {
 // SaysTheSame reports whether two notes have the same details.
 func (n Note) SaysTheSame(other Note) bool { return n.Details == other.Details }
 
+// HasTextOf reports whether two notes are printed alike.
+func (n Note) HasTextOf(other Note) bool { return n.SaysTheSame(other) && n.String() == other.String() }
+
 // CompareNotes orders notes by their details, for those that are found in no fixed order.
 func CompareNotes(a, b Note) int { return cmp.Compare(a.Details, b.Details) }
 
@@ -129,7 +131,7 @@ func WriteNotes(notes []Note, format func(Command) string) (written []Note) {
 	return written
 }
 
-// NoteStrings returns one string for each note, as an exported list such as Plan.Warnings has them.
+// NoteStrings returns the text of each note.
 func NoteStrings(written []Note) (list []string) {
 	for _, n := range written {
 		list = append(list, n.String())
@@ -137,19 +139,11 @@ func NoteStrings(written []Note) (list []string) {
 	return list
 }
 
-// NotesBehind returns the note that each string of an exported list was written from. A user's code may have
-// changed that list, so a string that none of the written notes has becomes a Verbatim one.
-func NotesBehind(list []string, written []Note) (all []Note) {
-	byText := map[string]Note{}
-	for _, n := range written {
-		byText[n.String()] = n
-	}
-	for _, text := range list {
-		n, isWritten := byText[text]
-		if !isWritten {
-			n = NewNote(text).As(Verbatim)
-		}
-		all = append(all, n)
-	}
-	return all
+// MarshalText stores a note as its text.
+func (n Note) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
+
+// UnmarshalText reads a stored note, whose kind and subjects are not known any more.
+func (n *Note) UnmarshalText(text []byte) error {
+	*n = NewNote(string(text))
+	return nil
 }

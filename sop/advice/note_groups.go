@@ -88,7 +88,7 @@ func groupOfOne(n Note) *hostGroup {
 		g.prose = textfmt.MarkHost(g.prose, n.Host)
 	}
 	var name string
-	if listableHost.MatchString(g.prose) {
+	if n.Host != "" && listableHost.MatchString(g.prose) {
 		name = quotedName.FindString(g.prose)
 	}
 	if name != "" {
@@ -111,8 +111,8 @@ func (g *hostGroup) add(other *hostGroup) {
 
 // text lists the names in the order of the hosts, unless all are the same.
 func (g *hostGroup) text() string {
-	if g.kind == Verbatim {
-		return g.prose
+	if g.hosts[0] == "" {
+		return g.prose + strings.Join(g.commands, "")
 	}
 	names := g.names
 	if len(slices.Compact(slices.Clone(names))) == 1 {

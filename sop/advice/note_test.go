@@ -1,6 +1,7 @@
 package advice_test
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -70,13 +71,13 @@ func TestEachHostKeepsItsCommands(t *testing.T) {
 		onBoth("; run %s at once", "stop HOST"))
 }
 
-func TestStringsOfAUserStayAsTheyAre(t *testing.T) {
+func TestStoredNotesStayAsTheyAre(t *testing.T) {
 	t.Parallel()
-	ours := advice.NoteOn("db1", "the disk on db1 is slow")
-	list := []string{"the disk on db2 is slow", ours.Details, "100% of\x01 db3:\n  a  b\n"}
-	notes := advice.NotesBehind(list, []advice.Note{ours})
-	require.Equal(t, ours, notes[1])
-	require.Equal(t, advice.Verbatim, notes[0].Kind)
+	list := []string{"the disk on db2 is slow", "the disk on db1 is slow", "100% of\x01 db3\x00:\n  a  b\n"}
+	stored, err := json.Marshal(advice.NewNotes(list...))
+	require.NoError(t, err)
+	var notes []advice.Note
+	require.NoError(t, json.Unmarshal(stored, &notes))
 	require.Equal(t, list, texts(notes...))
 }
 

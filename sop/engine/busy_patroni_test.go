@@ -26,7 +26,7 @@ func TestNoActionInterruptsPatroniUnannounced(t *testing.T) {
 			pl, got := initialPlanOf(g.T, v, all), silent
 			if objection(pl, v, safeguard.PatroniBusy) != nil {
 				got = refused
-			} else if strings.Contains(strings.Join(pl.Warnings, ""), "interrupts that") {
+			} else if strings.Contains(strings.Join(pl.WarningTexts(), ""), "interrupts that") {
 				got = named
 			}
 			require.Equal(g.T, want, got, situation)

@@ -94,7 +94,7 @@ func TestPatroniWithoutExecReload(t *testing.T) {
 
 func TestWarningOfADisabledUnit(t *testing.T) {
 	disabled := Voters(3).Edit(UnitOn(C, func(u *host.Unit) { u.Enabled = "disabled" })).View()
-	warns := func(s plan.Step) bool { return len(withDisabledUnitWarning(planOf(s), disabled).Warnings) > 0 }
+	warns := func(s plan.Step) bool { return len(withDisabledUnitWarning(planOf(s), disabled).WarningTexts()) > 0 }
 	require.True(t, warns(plan.Step{Host: C, ID: plan.StepRestart}))
 	require.True(t, warns(plan.Step{Host: B, ID: plan.StepEnableUnit}), "another unit is enabled")
 	require.False(t, warns(plan.Step{Host: C, ID: plan.StepEnableUnit}))

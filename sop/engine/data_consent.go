@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -68,7 +69,7 @@ func (e PlanEffects) extendConsent(v view.View, given *plan.Consent, open []plan
 	if given != nil {
 		c = *given
 	}
-	c.Shown = slices.Concat(c.Shown, lines)
+	c.Show(lines...)
 	return &c
 }
 
@@ -83,7 +84,7 @@ func (d discard) consent(v view.View) plan.Consent {
 	c := plan.Consent{
 		Verb:  "set aside",
 		Code:  plan.ConsentFor(v, "", strings.Join(d.emptied, ",")).Code,
-		Shown: []string{"inventory: " + v.Inventory.Path},
+		Shown: advice.NewNotes("inventory: " + v.Inventory.Path),
 	}
 	if d.deletes {
 		c.Verb = "delete"

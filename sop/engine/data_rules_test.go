@@ -372,7 +372,7 @@ func TestWhatNeedsConsent(t *testing.T) {
 			asked = *p.Consent
 		}
 		assert.Equal(t, c.verb, asked.Verb, c.name)
-		lines := slices.DeleteFunc(asked.Shown, func(line string) bool { return strings.HasPrefix(line, "inventory:") })
+		lines := slices.DeleteFunc(asked.Lines(), func(line string) bool { return strings.HasPrefix(line, "inventory:") })
 		assertLines(t, c.name, c.lines, lines)
 	}
 }
@@ -414,7 +414,7 @@ func TestWhatTheDataRulesWarnOf(t *testing.T) {
 		{name: "the second has only copied the first", given: func(s *sketch) { s.Stop("db2"); s.Unlist("db2"); oneOfTwo(s) },
 			acts: emptyDB2, want: []string{unconfirmed}},
 	} {
-		assertLines(t, c.name, c.want, engine.ApplyDataRules(withActs(c.plan, c.acts), fake.NewSketch(c.given)).Warnings)
+		assertLines(t, c.name, c.want, engine.ApplyDataRules(withActs(c.plan, c.acts), fake.NewSketch(c.given)).WarningTexts())
 	}
 
 	for _, c := range []struct {

@@ -46,7 +46,7 @@ func startEtcd(g *fake.Rig, m *fake.Machine) {
 }
 
 func namesUnknownEtcd(c plan.Consent) bool {
-	return slices.ContainsFunc(c.Shown, func(line string) bool { return strings.HasPrefix(line, "UNKNOWN ETCD") })
+	return slices.ContainsFunc(c.Lines(), func(line string) bool { return strings.HasPrefix(line, "UNKNOWN ETCD") })
 }
 
 func TestUnknownEtcdIsNotStoppedWithoutConsent(t *testing.T) {
@@ -78,7 +78,7 @@ func TestUnknownEtcdIsNotStoppedWithoutConsent(t *testing.T) {
 		} {
 			op := g.Operator()
 			op.Runner.Agree = func(asked plan.Consent) error {
-				require.True(t, namesUnknownEtcd(asked), "%s: %v", c.procedure, asked.Shown)
+				require.True(t, namesUnknownEtcd(asked), "%s: %v", c.procedure, asked.Lines())
 				return plan.Agreement{Out: new(strings.Builder)}.Ask(g.T.Context(), asked)
 			}
 			g.Refusal(op, c.procedure, c.refusedBy)
@@ -159,7 +159,7 @@ func TestSilentMemberIsComparedBeforeItsDataIsSetAside(t *testing.T) {
 					return
 				}
 				require.Len(g.T, op.Consent, 1)
-				require.Contains(g.T, strings.Join(op.Consent[0].Shown, "\n"), c.shown)
+				require.Contains(g.T, strings.Join(op.Consent[0].Lines(), "\n"), c.shown)
 			})
 		})
 	}

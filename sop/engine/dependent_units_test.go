@@ -144,7 +144,7 @@ func TestPlanSaysThatDependentsAreUnknown(t *testing.T) {
 		unit.DependentsProblem = "too old"
 		units[config.UnitName] = unit
 		want := "it is not known which units stop together with etcd on " + name + ": too old"
-		require.Contains(g.T, initialPlanOf(g.T, v, acts{restartOn(name)}).Warnings, want)
-		require.NotContains(g.T, initialPlanOf(g.T, v, acts{startOn(name)}).Warnings, want)
+		require.Contains(g.T, initialPlanOf(g.T, v, acts{restartOn(name)}).WarningTexts(), want)
+		require.NotContains(g.T, initialPlanOf(g.T, v, acts{startOn(name)}).WarningTexts(), want)
 	})
 }

@@ -46,7 +46,7 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 				refusals = append(refusals, &plan.Refusal{
 					Host: h.Name,
 					Found: fmt.Sprintf("the client with %s uses the v2 API, which etcd %s does not have",
-						c.Path, target.Target()),
+						c.Path, target),
 					Needed: "clients that use the v3 API",
 					Hint:   advice.Say("keep enable-v2 until every client uses v3: ").Join(patroni.MoveToV3()),
 				})

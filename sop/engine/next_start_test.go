@@ -177,7 +177,7 @@ func TestStopWarnsOfSettingsThatTheNextStartCannotUse(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			name := fake.Hosts[1]
 			g.PutFile(name, config.ConfPath, strings.Replace(g.FileOn(name, config.ConfPath), "8589934592", value, 1))
-			warnings := g.Must(procedure.StopMember{Hosts: []string{name}}).Plan.Warnings
+			warnings := g.Must(procedure.StopMember{Hosts: []string{name}}).Plan.WarningTexts()
 			require.Regexp(t, "correct this before the member on "+name+" starts again: .*quota-backend-bytes", strings.Join(warnings, "\n"))
 		})
 	}

@@ -85,7 +85,7 @@ func TestPlanOfOpaqueActions(t *testing.T) {
 		"etcdrill cannot tell what this command does: run echo 'a b' on " + viewtest.B,
 		"etcdrill cannot tell what this command does, except that it takes the member down: run reboot on " + viewtest.B,
 		"etcdrill cannot tell what this Go function does to etcd: write a key",
-	}, pl.Warnings)
+	}, pl.WarningTexts())
 	require.False(t, pl.ReadOnly, "it takes the lock")
 	require.Equal(t, viewtest.B, pl.Steps()[0].Host)
 	require.False(t, pl.Steps()[0].Together)

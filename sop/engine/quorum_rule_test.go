@@ -104,7 +104,7 @@ func TestWarningOfASmallCluster(t *testing.T) {
 	const b, c = viewtest.B, viewtest.C
 	voters := viewtest.Voters
 	row := func(situation string, site *viewtest.Site, all acts, warns bool, changes ...func(*plan.Plan)) {
-		warnings := strings.Join(initialPlanOf(t, site.View(), all, changes...).Warnings, "\n")
+		warnings := strings.Join(initialPlanOf(t, site.View(), all, changes...).WarningTexts(), "\n")
 		require.Equal(t, warns, strings.Contains(warnings, "voters, the cluster accepts no writes"), situation)
 	}
 	row("one of two is restarted", voters(2), acts{restartOn(b)}, true)

@@ -255,7 +255,7 @@ func TestEditByHandHasNoRollback(t *testing.T) {
 		warnings := func() string {
 			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.Restart{Since: time.Now()})
 			require.NoError(t, err)
-			return strings.Join(pl.Warnings, "\n")
+			return strings.Join(pl.WarningTexts(), "\n")
 		}
 		require.Empty(t, warnings())
 		m := g.World.Machines[fake.Hosts[0]]

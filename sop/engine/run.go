@@ -175,7 +175,7 @@ func (r *run) announce() error {
 		Cluster: cluster,
 		Term:    agreedTerm(r.view),
 		Token:   step.ClusterToken(r.plan),
-		GiveUp:  r.plan.GiveUp,
+		GiveUp:  r.plan.GiveUp.Stored(),
 		Detail:  detail,
 	})
 	if err != nil || r.plan.Empty() {
@@ -200,7 +200,7 @@ func (r *run) checkReviewed() error {
 
 // warnOfPlan journals the notes of the plan, and some more.
 func (r *run) warnOfPlan(more ...advice.Note) error {
-	notes := slices.Concat(r.plan.Notes(), plan.WriteNotes(r.view, more...))
+	notes := slices.Concat(r.plan.Warnings, plan.WriteNotes(r.view, more...))
 	for _, group := range advice.GroupNotes(notes) {
 		err := r.record(journal.Record{
 			State:    journal.Warned,

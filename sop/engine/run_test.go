@@ -423,7 +423,7 @@ func TestConsentWithAHostThatIsOff(t *testing.T) {
 		_, err := op.Do(procedure.DestroyCluster{Stamp: fake.StampNow()})
 		require.NoError(t, err, op.Transcript())
 		require.Len(t, op.Consent, 1)
-		require.Contains(t, strings.Join(op.Consent[0].Shown, "\n"), fake.Hosts[2]+" (unreachable: its data is not touched)")
+		require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), fake.Hosts[2]+" (unreachable: its data is not touched)")
 	})
 }
 
@@ -510,7 +510,7 @@ func TestDamagedJournalIsReportedAndReadOn(t *testing.T) {
 
 		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.Restart{Since: time.Now()})
 		require.NoError(t, err)
-		require.Contains(t, strings.Join(pl.Warnings, "\n"), files[0]+": line 2 of the journal is damaged")
+		require.Contains(t, strings.Join(pl.WarningTexts(), "\n"), files[0]+": line 2 of the journal is damaged")
 		require.Contains(t, v.Admin.Removed, fake.Hosts[3])
 	})
 }

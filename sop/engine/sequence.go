@@ -170,8 +170,8 @@ type partRunner struct {
 
 // runParts leaves the run with the result of the last part, and with what all parts have left to the user.
 func (r *run) runParts(ctx context.Context) error {
-	grouped := advice.NoteTexts(r.plan.Notes())
-	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.Warnings, grouped)}
+	grouped := advice.NoteTexts(r.plan.Warnings)
+	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.WarningTexts(), grouped)}
 	r.result.Patch = ""
 	err := r.sequence.RunParts(ctx, r.view, parts)
 	plan.WarnOfFollowUp(&r.result.Plan, r.view, parts.followUps...)
@@ -244,8 +244,8 @@ func (p *partRunner) newRunner() *Runner {
 // agree asks for the consent of a part, unless the user has given it with that for the whole.
 func (p *partRunner) agree(needed plan.Consent) error {
 	given := p.whole.plan.Consent
-	isNew := func(line string) bool { return !slices.Contains(given.Shown, line) }
-	if given != nil && given.Code == needed.Code && !slices.ContainsFunc(needed.Shown, isNew) {
+	isNew := func(line string) bool { return !slices.Contains(given.Lines(), line) }
+	if given != nil && given.Code == needed.Code && !slices.ContainsFunc(needed.Lines(), isNew) {
 		return nil
 	}
 	return p.whole.Agree(needed)

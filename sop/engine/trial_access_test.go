@@ -45,8 +45,8 @@ func TestDirectivesAndAnUnreadableKey(t *testing.T) {
 				}
 				pl, err := engine.InitialPlan(restart, g.Examine())
 				require.NoError(t, err)
-				require.Len(t, pl.Warnings, 1)
-				require.Contains(t, pl.Warnings[0], denial+"; "+c.excuse+"= in "+fake.TestDropIn+" may change that")
+				require.Len(t, pl.WarningTexts(), 1)
+				require.Contains(t, pl.WarningTexts()[0], denial+"; "+c.excuse+"= in "+fake.TestDropIn+" may change that")
 			})
 		})
 	}

@@ -146,7 +146,7 @@ func TestClientsFoundOnAFormerHost(t *testing.T) {
 
 		g.World.Machines[fake.Hosts[0]].Reach = false
 		g.Settle()
-		require.Contains(t, strings.Join(g.Must(procedure.AddMember{Host: fake.Hosts[4]}).Plan.Warnings, "\n"), fake.Hosts[0]+" has left the inventory")
+		require.Contains(t, strings.Join(g.Must(procedure.AddMember{Host: fake.Hosts[4]}).Plan.WarningTexts(), "\n"), fake.Hosts[0]+" has left the inventory")
 		require.Equal(t, []advice.Severity{advice.SeverityInfo}, severitiesOf(g, "former-host-unreachable"))
 		g.World.Machines[fake.Hosts[0]].Reach = true
 		g.Must(procedure.ReloadConfig{})

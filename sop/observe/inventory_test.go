@@ -144,7 +144,7 @@ func TestRemoveSaysThatItFoundNoData(t *testing.T) {
 		delete(g.World.Machines[fake.Hosts[2]].Files, g.Look().LayoutOn(view.AnyHost).Conf)
 		plan, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		require.NoError(g.T, err)
-		require.Contains(g.T, strings.Join(plan.Warnings, "\n"), "was found in /srv/etcd; if it is elsewhere, it is not set aside")
+		require.Contains(g.T, strings.Join(plan.WarningTexts(), "\n"), "was found in /srv/etcd; if it is elsewhere, it is not set aside")
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -35,7 +36,7 @@ func TestRestartVerifiesTheSegmentsThatStatusLeavesOut(t *testing.T) {
 
 		r := report.ReportOf(g.Examine())
 		require.False(g.T, r.NeedsAction(), r.Text())
-		require.Contains(g.T, strings.Join(r.Unknown, "\n"), "1 older WAL segment on "+m.Name+" not verified; to verify the whole WAL:\n  etcdrill restart -plan -sudo")
+		require.Contains(g.T, strings.Join(advice.NoteStrings(r.Unknown), "\n"), "1 older WAL segment on "+m.Name+" not verified; to verify the whole WAL:\n  etcdrill restart -plan -sudo")
 		plan, v, err := g.Operator().Runner.ExplainFully(context.Background(), procedure.Restart{Since: time.Now()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, plan.Text(v), "! member-data would refuse now")
@@ -45,6 +46,6 @@ func TestRestartVerifiesTheSegmentsThatStatusLeavesOut(t *testing.T) {
 		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "member-data").Hint.String(), "removeMember "+m.Name)
 		stop, _, err := g.Operator().Runner.Explain(context.Background(), procedure.StopMember{Hosts: []string{m.Name}})
 		require.NoError(g.T, err)
-		require.Contains(g.T, strings.Join(stop.Warnings, "\n"), "will not start again")
+		require.Contains(g.T, strings.Join(stop.WarningTexts(), "\n"), "will not start again")
 	})
 }

@@ -132,10 +132,7 @@ func (c commandChecker) procedure(g *fake.Rig, p plan.Procedure) {
 	runner.Site.Caller = testCaller
 	pl, v, err := runner.Explain(g.T.Context(), p)
 	if err == nil {
-		for _, note := range pl.Notes() {
-			require.NotEqual(g.T, advice.Verbatim, note.Kind, "add it with plan.Warn: %s", note)
-		}
-		for _, note := range slices.Concat(pl.Warnings, plan.FormatNotes(v, engine.ClosingNotes(p, pl, v)...)) {
+		for _, note := range slices.Concat(pl.WarningTexts(), plan.FormatNotes(v, engine.ClosingNotes(p, pl, v)...)) {
 			c.note(note)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -272,7 +273,7 @@ func TestEveryWaitHasItsReason(t *testing.T) {
 func TestWarningsHaveNoRawErrors(t *testing.T) {
 	warning := journal.Record{State: journal.Warned, Detail: "db1: " + fake.RefusedRPC}
 	require.Equal(t, "18:49:00 UTC warning: db1: connection refused\n", printedFor(t, false, warning))
-	p := plan.Plan{Warnings: []string{warning.Detail}}
+	p := plan.Plan{Warnings: advice.NewNotes(warning.Detail)}
 	require.Contains(t, p.Details(view.View{}), "warning: db1: connection refused\n")
 }
 

@@ -30,7 +30,7 @@ type Agreement struct {
 func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "This will %s:\n", c.Verb)
-	for _, s := range c.Shown {
+	for _, s := range c.Lines() {
 		b.WriteString(textfmt.WrapText("  ", "    ", textfmt.Plain(s, a.In == nil)))
 	}
 	if _, err := io.WriteString(a.Out, b.String()); err != nil {
@@ -94,8 +94,14 @@ type Consent struct {
 	// that the plan shows. It is empty if only root could read it.
 	Code string
 	// Shown lists what is affected, one line each.
-	Shown []string
+	Shown []advice.Note
 }
+
+// Show adds lines to what is shown.
+func (c *Consent) Show(lines ...string) { c.Shown = slices.Concat(c.Shown, advice.NewNotes(lines...)) }
+
+// Lines returns the text of what is shown.
+func (c Consent) Lines() []string { return advice.NoteStrings(c.Shown) }
 
 // ConsentFor describes the affected data for the user to confirm. The confirmation code is the ID
 // of the existing cluster, read from its members or from the WALs on disk.
@@ -132,19 +138,19 @@ func ConsentFor(v view.View, verb, command string) *Consent {
 		names = append(names, h.Name)
 	}
 	add(v.Admin.ClusterID)
-	c.Shown = append(c.Shown, "inventory: "+v.Inventory.Path, "hosts: "+strings.Join(where, ", "))
-	c.Shown = append(c.Shown, lacking...)
+	c.Show("inventory: "+v.Inventory.Path, "hosts: "+strings.Join(where, ", "))
+	c.Show(lacking...)
 	for _, m := range v.Members {
-		c.Shown = append(c.Shown, fmt.Sprintf("member: %s %s %s", view.ID(m.ID), m.Name, strings.Join(m.PeerURLs, ",")))
+		c.Show(fmt.Sprintf("member: %s %s %s", view.ID(m.ID), m.Name, strings.Join(m.PeerURLs, ",")))
 	}
 	for _, id := range ids {
-		c.Shown = append(c.Shown, "cluster ID: "+view.ID(id))
+		c.Show("cluster ID: " + view.ID(id))
 	}
 	for _, l := range v.Looks {
 		if l.Dependents != nil {
-			c.Shown = append(c.Shown, l.Dependents.Lines()...)
+			c.Show(l.Dependents.Lines()...)
 			if len(view.RivalCopies(v)) > 0 {
-				c.Shown = append(c.Shown, "counted on: "+l.Host+" only; other hosts have other data")
+				c.Show("counted on: " + l.Host + " only; other hosts have other data")
 			}
 			break
 		}

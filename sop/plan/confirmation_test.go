@@ -9,13 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
 func TestAgreement(t *testing.T) {
-	c := plan.Consent{Verb: "delete", Code: "1f", Shown: []string{"keys: 7", "leased: \x1b[2J"}}
+	c := plan.Consent{Verb: "delete", Code: "1f", Shown: advice.NewNotes("keys: 7", "leased: \x1b[2J")}
 	var shown strings.Builder
 	require.NoError(t, plan.Agreement{Given: "1f", Out: &shown}.Ask(t.Context(), c))
 	require.Equal(t, "This will delete:\n  keys: 7\n  leased: \\x1b[2J\n", shown.String())

@@ -73,7 +73,7 @@ func (p Plan) noteLines(checks []failedCheck) []string {
 	}
 	lines := advice.NoteTexts(failures)
 	var said textfmt.Said
-	for _, group := range advice.GroupNotes(p.Notes()) {
+	for _, group := range advice.GroupNotes(p.Warnings) {
 		label := "warning: "
 		if group.Kind == advice.Information {
 			label = "note: "

@@ -3,17 +3,23 @@ package plan
 import (
 	"slices"
 
-	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// Warn adds notes to a plan, and their texts to its Warnings. It leaves out empty notes.
+// Warn adds notes to the Warnings of a plan. It leaves out those that are empty or repeated.
 func Warn(p *Plan, v view.View, notes ...advice.Note) {
+	if len(notes) > 0 {
+		p.Warnings = slices.Clone(p.Warnings) // copies of a Plan share the array
+	}
 	for _, n := range WriteNotes(v, notes...) {
-		if !n.IsEmpty() {
-			p.notes = append(slices.Clip(p.notes), n)
-			p.Warnings = textfmt.AppendNew(slices.Clip(p.Warnings), n.String())
+		if n.IsEmpty() {
+			continue
+		}
+		if at := slices.IndexFunc(p.Warnings, n.HasTextOf); at >= 0 {
+			p.Warnings[at] = n // its kind may have changed
+		} else {
+			p.Warnings = append(p.Warnings, n)
 		}
 	}
 }
@@ -31,35 +37,32 @@ func OnlyWarning(v view.View, notes ...advice.Note) (p Plan) {
 	return p
 }
 
-// Notes returns the notes behind the Warnings of a plan. What a user's procedure has put there is Verbatim.
-func (p Plan) Notes() []advice.Note { return advice.NotesBehind(p.Warnings, p.notes) }
+// WarningTexts returns the text of each of the Warnings.
+func (p Plan) WarningTexts() []string { return advice.NoteStrings(p.Warnings) }
 
 // FollowUps returns the notes that WarnOfFollowUp has added.
 func (p Plan) FollowUps() []advice.Note {
-	return slices.DeleteFunc(p.Notes(), func(n advice.Note) bool { return n.Kind != advice.FollowUp })
+	return slices.DeleteFunc(slices.Clone(p.Warnings), func(n advice.Note) bool { return n.Kind != advice.FollowUp })
 }
 
 // WarnsOfLoss reports whether a plan says that it gives up the writes that only a host has.
 func (p Plan) WarnsOfLoss(host string) bool {
-	return slices.ContainsFunc(p.notes, func(n advice.Note) bool { return n.Kind == advice.Loss && n.Host == host })
+	return slices.ContainsFunc(p.Warnings, func(n advice.Note) bool { return n.Kind == advice.Loss && n.Host == host })
 }
 
 // SummarizeRoutine replaces the routine notes with one line for each summary, if they are about many PostgreSQL
 // clusters. The lines about the healthy clusters would otherwise hide the few that matter.
 func SummarizeRoutine(p Plan) Plan {
-	notes := p.Notes()
-	summaries := advice.SummariesOf(notes)
+	summaries := advice.SummariesOf(p.Warnings)
 	if summaries.Clusters() <= view.ManyClusters {
 		return p
 	}
 	if p.Consent != nil {
 		p.Consent = new(*p.Consent)
-		p.Consent.Shown = advice.NoteStrings(summaries.Replace(advice.NotesBehind(p.Consent.Shown, notes)))
+		p.Consent.Shown = summaries.Replace(p.Consent.Shown)
 	}
-	short := summaries.Replace(notes)
-	p.notes = slices.Concat(p.notes, short)
-	p.Warnings = advice.NoteStrings(short)
-	p.summarized = slices.DeleteFunc(notes, func(n advice.Note) bool { return !n.IsRoutine() })
+	p.summarized = slices.DeleteFunc(slices.Clone(p.Warnings), func(n advice.Note) bool { return !n.IsRoutine() })
+	p.Warnings = summaries.Replace(p.Warnings)
 	return p
 }
 

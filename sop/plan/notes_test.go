@@ -23,7 +23,7 @@ func TestWarningsAreFilledFromNotes(t *testing.T) {
 		"etcd on db1 is down; run\n  mage startMember db1",
 		"etcd on db2 is down; run\n  mage startMember db2",
 		"etcd on db3 is down; run\n  mage startMember db3",
-	}, pl.Warnings)
+	}, pl.WarningTexts())
 	require.Equal(t, []string{"etcd on db2, db3 is down; run\n  mage startMember db2\n  mage startMember db3"},
 		advice.NoteTexts(pl.FollowUps()))
 }
@@ -34,7 +34,7 @@ func TestWarningsOfAUsersProcedureArePrintedAsTheyAre(t *testing.T) {
 	v.Hosts = []view.HostView{{Name: "db1"}, {Name: "db2"}}
 	var pl plan.Plan
 	plan.WarnOfFollowUp(&pl, v, advice.NewNote("one that the user removes"))
-	pl.Warnings = []string{"the fan of db1 is loud", "the fan of db2 is loud"}
+	pl.Warnings = advice.NewNotes("the fan of db1 is loud", "the fan of db2 is loud")
 	require.Equal(t, "   warning: the fan of db1 is loud\n   warning: the fan of db2 is loud\nnothing to do\n", pl.Text(v))
 	require.Empty(t, pl.FollowUps())
 }

@@ -20,8 +20,8 @@ type Plan struct {
 	Reached []Safeguard
 	// Consent is what the user has to confirm; nil if nothing is lost.
 	Consent *Consent
-	// Warnings are printed and do not stop the run.
-	Warnings []string
+	// Warnings are printed and do not stop the run. Add one with Warn.
+	Warnings []advice.Note
 	Stages   []Stage
 	// NoCluster is set if there is no cluster to store the lock in. The lock is then taken on
 	// the hosts. It also declares an outage, so that the steps may end the quorum.
@@ -43,12 +43,11 @@ type Plan struct {
 	Stamp string
 	// GiveUp is the command that rolls back an interrupted run of this plan; empty if there
 	// is nothing to roll back.
-	GiveUp string
+	GiveUp advice.Command
 	// Finishes is the procedure of an interrupted run that this plan resumes, whose goal
 	// then applies. It is nil otherwise.
 	Finishes Procedure
 
-	notes       []advice.Note // see Warn
 	summarized  []advice.Note // see SummarizeRoutine
 	question    []string      // see AskBefore
 	clearance   Clearance

@@ -47,7 +47,7 @@ type StepRecord struct {
 // Record returns the machine-readable form of a plan.
 func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
 	rec := PlanRecord{Procedure: name, Hash: p.Digest(v), Expected: p.Expected, Steps: []StepRecord{}}
-	rec.Warnings = slices.Concat(p.Warnings, p.SummarizedWarnings())
+	rec.Warnings = slices.Concat(p.WarningTexts(), p.SummarizedWarnings())
 	if p.Consent != nil {
 		rec.Consent = p.Consent.Code
 	}

@@ -45,7 +45,7 @@ func TestAbandonedRestoreDoesNotHideLaterWrites(t *testing.T) {
 			require.Equal(g.T, "quorum-lost", dueIDs(g)[0], ending)
 			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 			require.NoError(g.T, err)
-			require.Regexp(g.T, `^the writes of \d+ revisions`, pl.Warnings[0], ending)
+			require.Regexp(g.T, `^the writes of \d+ revisions`, pl.WarningTexts()[0], ending)
 		})
 	}
 }

@@ -165,9 +165,9 @@ func TestRebuildSaysThatAuthIsLost(t *testing.T) {
 				op := g.AsRoot()
 				res := g.MustAs(op, p)
 				if !destroyFirst {
-					require.Contains(t, strings.Join(op.Consent[0].Shown, "\n"), lost)
+					require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), lost)
 				}
-				require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), lost)
+				require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), lost)
 				require.Contains(t, strings.Join(strings.Fields(output.Ending{Procedure: p, Result: res}.Text()), " "), "authentication is off, although "+lost)
 				v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{AllHosts: true})
 				require.NoError(t, err)
@@ -187,7 +187,7 @@ func TestCreateSaysThatThePasswordIsUnused(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", "") + "  vars: { etcd_root_password: " + fake.Secret + " }\n")
 		res := g.MustAs(g.AsRoot(), g.Create())
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the inventory sets etcd_root_password")
+		require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), "the inventory sets etcd_root_password")
 		require.Equal(t, []string{"authentication is off, although the inventory sets etcd_root_password"}, authDiagnoses(res.View))
 	})
 }

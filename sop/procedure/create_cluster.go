@@ -101,7 +101,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl := plan.Plan{
 		NoCluster: true,
-		GiveUp:    string(advice.TargetDestroyCluster),
+		GiveUp:    advice.Run(advice.TargetDestroyCluster),
 		Needs:     p.safeguards(v),
 	}
 	plan.Warn(&pl, v, slices.Concat(caExpiryWarnings(v), inventoryWarnings(v), view.LayoutWarnings(v))...)
@@ -239,8 +239,8 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View, command string) (vie
 		pl.Needs = append(pl.Needs, readable)
 	}
 	pl.Consent = plan.ConsentFor(v, "set aside", command)
-	pl.Consent.Shown = append(pl.Consent.Shown, plan.FormatNotes(v, p.authChangeWarnings(v, true)...)...)
-	pl.GiveUp = "" // nothing is to be destroyed yet
+	pl.Consent.Show(plan.FormatNotes(v, p.authChangeWarnings(v, true)...)...)
+	pl.GiveUp = advice.Command{} // nothing is to be destroyed yet
 	addStages(pl, step.TearDown(v, p.Stamp)...)
 
 	vacated := view.WithInstallations(v, member.Vacate)

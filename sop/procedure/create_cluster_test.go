@@ -110,7 +110,7 @@ func TestCreateWhereTheDisksAreNotMounted(t *testing.T) {
 		_, err := op.Do(g.Create())
 		require.NoError(t, err, op.Transcript())
 		require.Len(t, op.Consent, 1)
-		require.Contains(t, strings.Join(op.Consent[0].Shown, "\n"), "NO DATA: a member has run on "+fake.Hosts[0])
+		require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), "NO DATA: a member has run on "+fake.Hosts[0])
 	})
 }
 
@@ -157,7 +157,7 @@ func TestRebuildWarnsOfANewName(t *testing.T) {
 		p.Clean = new(true)
 		pl, err := p.Plan(g.LookAtHosts())
 		require.NoError(t, err)
-		require.Contains(t, pl.Warnings, "the member on "+fake.Hosts[1]+" is renamed from etcd-2 to etcd-4; "+
+		require.Contains(t, pl.WarningTexts(), "the member on "+fake.Hosts[1]+" is renamed from etcd-2 to etcd-4; "+
 			"to keep its name, set etcd_member_name in the inventory")
 	})
 }

@@ -111,7 +111,7 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 		}))
 		again := g.MustAs(g.AsRoot(), p).Plan
 		require.True(t, again.Empty())
-		require.Equal(t, followUps, strings.Join(again.Warnings, "\n"), "a killed run has not printed them")
+		require.Equal(t, followUps, strings.Join(again.WarningTexts(), "\n"), "a killed run has not printed them")
 	})
 }
 

@@ -20,8 +20,8 @@ func TestUpgradeFrom34NamesOnlyAWayBackThatExists(t *testing.T) {
 			g.UpWith()
 			began, err := engine.InitialPlan(upgrade, g.LookAtHosts())
 			require.NoError(t, err)
-			require.Contains(t, began.Warnings, "once the last member runs 3.5.35, there is no way back to 3.4.23")
-			require.Equal(t, giveUp, began.GiveUp)
+			require.Contains(t, began.WarningTexts(), "once the last member runs 3.5.35, there is no way back to 3.4.23")
+			require.Equal(t, giveUp, began.GiveUp.String())
 			require.Equal(t, giveUp != "", procedure.WayBackOf(upgrade, began, began, g.LookAtHosts()).Command.IsCall())
 
 			g.Must(upgrade)
@@ -43,7 +43,7 @@ func TestPackagePuts34Back(t *testing.T) {
 		g.World.Machines[fake.Hosts[2]].Version = "3.4.23"
 
 		g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.4.23", Down: true}, "known-version")
-		require.Empty(t, g.Must(upgrade).Plan.GiveUp)
+		require.Empty(t, g.Must(upgrade).Plan.GiveUp.String())
 		require.Equal(t, fake.RunningText("3.5.35", 3), g.Running())
 	})
 }
@@ -82,6 +82,6 @@ func TestSnapshotSaysThatItLacksV2Keys(t *testing.T) {
 		g.Runs("3.4.23")
 		g.UpWith()
 		g.AddSettings("enable-v2: true", fake.Hosts[0])
-		require.Contains(t, g.Must(g.Snapshot()).Plan.Warnings, "enable-v2 is set, and a snapshot does not contain the keys of the v2 API")
+		require.Contains(t, g.Must(g.Snapshot()).Plan.WarningTexts(), "enable-v2 is set, and a snapshot does not contain the keys of the v2 API")
 	})
 }

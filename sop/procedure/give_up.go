@@ -12,20 +12,17 @@ import (
 // giveUpCommand returns the Plan.GiveUp of a procedure that adds members on the named hosts, after it has
 // removed those on the dead ones. The command removes no voter that p has not added, and no entry that the
 // user has put into the inventory.
-func giveUpCommand(p plan.Procedure, v view.View, named, dead []string) string {
-	first := parseGiveUp(unfinishedRun(v).GiveUp) // the cluster does not show which members that run has added
+func giveUpCommand(p plan.Procedure, v view.View, named, dead []string) advice.Command {
+	first := unfinishedRun(v).GiveUpCommand() // the cluster does not show which members that run has added
 	if !IsResumed(p, v) || !first.IsCall() {
 		first = commandBackToNow(p, v, named)
 	}
-	if !first.IsCall() {
-		return ""
-	}
 	if !first.Calls(advice.TargetMigrate) {
-		return first.GiveUp()
+		return first
 	}
 	others := without(voterHosts(v), named) // somebody may have added a voter by hand since
 	hosts := without(slices.Concat(votersAfter(first), others), dead)
-	return migrateTo(hosts).WithWaivers(GiveUpReason, first.WaiversOf...).GiveUp()
+	return migrateTo(hosts).WithWaivers(GiveUpReason, first.WaiversOf...)
 }
 
 // commandBackToNow returns the command that leads back to the present voters and the present inventory.
@@ -64,7 +61,7 @@ func (p Migrate) givenUpRun(v view.View) (view.UnfinishedRun, bool) {
 	if IsResumed(p, v) && run.Previous != nil {
 		run = *run.Previous
 	}
-	back := parseGiveUp(run.GiveUp)
+	back := run.GiveUpCommand()
 	keepsItsVoters := len(without(votersAfter(back), p.Hosts)) == 0
 	return run, keepsItsVoters && slices.Contains(back.WaiversOf, safeguard.InventoryAgrees)
 }

@@ -46,7 +46,7 @@ func TestGiveUpKeepsAVoterThatSomebodyElseHasAdded(t *testing.T) {
 			v.Admin.UnfinishedRun = view.UnfinishedRun{Procedure: p.String(), GiveUp: began}
 			resumed, err := p.Plan(v)
 			require.NoError(t, err)
-			require.Equal(t, began+","+fake.Hosts[3], resumed.GiveUp, "%s", p)
+			require.Equal(t, began+","+fake.Hosts[3], resumed.GiveUp.String(), "%s", p)
 		}
 	})
 }

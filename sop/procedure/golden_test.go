@@ -299,7 +299,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 			text = heirPattern.ReplaceAllString(text, "move-leader HEIR")
 		}
 		if pl.Consent != nil {
-			text = "consent to " + pl.Consent.Verb + ", code " + pl.Consent.Code + "\n  " + strings.Join(pl.Consent.Shown, "\n  ") + "\n" + text
+			text = "consent to " + pl.Consent.Verb + ", code " + pl.Consent.Code + "\n  " + strings.Join(pl.Consent.Lines(), "\n  ") + "\n" + text
 		}
 		return text
 	case "cut":

@@ -37,7 +37,7 @@ func TestDefragment(t *testing.T) {
 		p := procedure.Defragment{Least: procedure.LeastWin, Soak: 20 * time.Second}
 		res := g.Must(p)
 		require.True(g.T, res.Plan.Empty(), "nothing is unused")
-		require.Len(g.T, res.Plan.Warnings, 3, "and it is said how much there is")
+		require.Len(g.T, res.Plan.WarningTexts(), 3, "and it is said how much there is")
 
 		// The fake refuses to defragment the leader, or two members at once.
 		g.Waste(500<<20, fake.Hosts[0], fake.Hosts[1])
@@ -48,8 +48,8 @@ func TestDefragment(t *testing.T) {
 		require.Equal(g.T, []string{fake.Hosts[1]}, g.Did("move"))
 		require.GreaterOrEqual(g.T, time.Since(began), 2*fake.DefragTime+p.Soak)
 		require.Less(g.T, time.Since(began), 2*fake.DefragTime+p.Soak+10*time.Second)
-		require.Contains(g.T, strings.Join(res.Plan.Warnings, "\n"), "frees about 500.0 MiB")
-		require.Contains(g.T, strings.Join(res.Plan.Warnings, "\n"), "skipped: defragmenting would free 50.0 MiB")
+		require.Contains(g.T, strings.Join(res.Plan.WarningTexts(), "\n"), "frees about 500.0 MiB")
+		require.Contains(g.T, strings.Join(res.Plan.WarningTexts(), "\n"), "skipped: defragmenting would free 50.0 MiB")
 		require.EqualValues(g.T, fake.LeftUnused, g.Etcd().Unused[g.IDOn(fake.Hosts[1])])
 		g.NothingToDo(p)
 
@@ -203,12 +203,12 @@ func TestCompact(t *testing.T) {
 		g.Refusal(g.Operator(), procedure.Compact{Revision: 5000}, "past-revision")
 		res := g.Must(procedure.Compact{Revision: 90, Keep: 10})
 		require.Equal(g.T, int64(90), g.Etcd().Compacted)
-		require.Contains(g.T, strings.Join(res.Plan.Warnings, "\n"), "7 open watches, 1 of them lagging")
+		require.Contains(g.T, strings.Join(res.Plan.WarningTexts(), "\n"), "7 open watches, 1 of them lagging")
 		g.NothingToDo(procedure.Compact{Revision: 90, Keep: 10})
 		g.NothingToDo(procedure.Compact{Revision: 50})
 		res = g.Must(procedure.Compact{Revision: -5, Keep: 1000})
 		require.True(g.T, res.Plan.Empty())
-		require.Contains(g.T, res.Plan.Warnings[0], "no older history")
+		require.Contains(g.T, res.Plan.WarningTexts()[0], "no older history")
 		require.Equal(g.T, int64(90), g.Etcd().Compacted)
 		// Compaction works under a NOSPACE alarm, for which it is the remedy, but not under
 		// CORRUPT.

@@ -28,7 +28,7 @@ func TestRestoreDoesNotCountTheLockAsLost(t *testing.T) {
 			v.OwnRevisions = own
 			pl, err := p.Plan(v)
 			require.NoError(t, err)
-			require.Contains(t, pl.Warnings[0], want)
+			require.Contains(t, pl.WarningTexts()[0], want)
 		}
 	})
 }
@@ -42,7 +42,7 @@ func TestRestoreAgainDoesNotAdviseAgain(t *testing.T) {
 		p := g.Restore(time.Now())
 		g.Must(p)
 		for _, p.Again = range []bool{false, true} { // with the same Since, as when an interrupted run is resumed
-			warnings := strings.Join(g.Must(p).Plan.Warnings, "\n")
+			warnings := strings.Join(g.Must(p).Plan.WarningTexts(), "\n")
 			require.Contains(t, warnings, "has already been restored")
 			require.Equal(t, !p.Again, strings.Contains(warnings, "-again"), warnings)
 		}

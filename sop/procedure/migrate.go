@@ -250,7 +250,7 @@ func (p Migrate) wasStartedHere(v view.View) bool {
 
 // leadsBack reports whether these are the hosts that an unfinished run began with.
 func (p Migrate) leadsBack(v view.View) bool {
-	back := parseGiveUp(unfinishedRun(v).GiveUp)
+	back := unfinishedRun(v).GiveUpCommand()
 	return back.Calls(advice.TargetMigrate) && textfmt.SameItems(p.Hosts, votersAfter(back))
 }
 

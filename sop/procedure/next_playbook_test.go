@@ -163,7 +163,7 @@ func TestPlaybookBeforeTheMove(t *testing.T) {
 		const danger = "without its data in /data/etcd"
 		require.Contains(g.T, statusMessages(g), danger)
 		pl := g.Must(fake.RollOut()).Plan
-		require.Contains(g.T, strings.Join(pl.Warnings, "\n"), danger)
+		require.Contains(g.T, strings.Join(pl.WarningTexts(), "\n"), danger)
 		require.Empty(g.T, advice.NoteStrings(pl.FollowUps()), "the danger ends with the move")
 		require.NotContains(g.T, statusMessages(g), danger)
 	})

@@ -69,7 +69,7 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Stages = slices.Concat(precautionStage("keep Patroni from promoting a replica", steps), pl.Stages)
 	warnOfUnreadInstances(&pl, v)
-	notes := pl.Notes()
+	notes := pl.Warnings
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
 		plan.Warn(&pl, v, notes...)
 	}

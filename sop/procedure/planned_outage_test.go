@@ -190,7 +190,7 @@ func TestRepeatedStopSaysHowToShutPostgresDown(t *testing.T) {
 		s.Must(stopCluster)
 		again := s.Must(stopCluster).Plan
 		require.True(s.T, again.Empty())
-		said := strings.Join(again.Warnings, " ")
+		said := strings.Join(again.WarningTexts(), " ")
 		require.Contains(s.T, said, "shut pg-test down in this order")
 		s.requireOnlyAdvisesStart(said)
 	})
@@ -460,7 +460,7 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		const paused = `{"pause":true}`
 		s.put("/pg/pg-test/config", paused)
 		s.Settle()
-		require.Contains(s.T, strings.Join(s.Must(stopCluster).Plan.Consent.Shown, "\n"), "pg-test is already paused")
+		require.Contains(s.T, strings.Join(s.Must(stopCluster).Plan.Consent.Lines(), "\n"), "pg-test is already paused")
 		s.powerCycle()
 		_, err := s.Operator().Do(startCluster)
 		require.ErrorContains(s.T, err, "pg-test does not have a single primary, and is paused")
@@ -738,7 +738,7 @@ func TestPlannedOutageWithoutSomeHosts(t *testing.T) {
 		"a dead minority is left out": func(g *fake.Rig) {
 			g.World.Machines[third].PowerOff()
 			g.Settle()
-			require.Contains(g.T, strings.Join(g.Must(stopCluster).Plan.Warnings, " "), third+" cannot be reached")
+			require.Contains(g.T, strings.Join(g.Must(stopCluster).Plan.WarningTexts(), " "), third+" cannot be reached")
 		},
 		"a member that serves must be stopped": func(g *fake.Rig) {
 			g.World.Machines[third].Reach = false
@@ -788,7 +788,7 @@ func TestStopClusterAfterAnEarlierPause(t *testing.T) {
 		s.powerCycle()
 		s.awaitQuorum()
 		s.put("/pg/pg-test/failover", `{"member":"pg-test-1","scheduled_at":"2030-01-01T00:00:00+00:00"}`)
-		require.NotContains(s.T, strings.Join(s.Must(stopCluster).Plan.Warnings, " "), "switchover")
+		require.NotContains(s.T, strings.Join(s.Must(stopCluster).Plan.WarningTexts(), " "), "switchover")
 	})
 }
 

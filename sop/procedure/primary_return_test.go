@@ -410,7 +410,7 @@ func TestPauseWhileTheKeyIsAheadOfThePrimary(t *testing.T) {
 				s.put("/pg/pg-test/members/pg-test-2",
 					`{"api_url":"http://`+fake.PgHosts[1]+`:8008/patroni","timeline":1,"xlog_location":6000}`)
 				change(s)
-				warnings := strings.Join(plannedBy(s.Rig, s.admin(), pausePatroni).Warnings, "\n")
+				warnings := strings.Join(plannedBy(s.Rig, s.admin(), pausePatroni).WarningTexts(), "\n")
 				require.Equal(s.T, warns, strings.Contains(warnings, "lacks WAL"), warnings)
 			})
 		})
@@ -506,7 +506,7 @@ func TestStoppedPatronis(t *testing.T) {
 			config.PatroniUnit:    {Dependents: []host.Dependent{{Name: config.VIPManagerUnit, Runs: true}, {Name: "idle.service"}}},
 			config.VIPManagerUnit: {Requires: []string{config.PatroniUnit}},
 		}
-		require.Contains(s.T, strings.Join(s.Must(pausePatroni).Plan.Warnings, " "), "with Patroni: "+config.VIPManagerUnit)
+		require.Contains(s.T, strings.Join(s.Must(pausePatroni).Plan.WarningTexts(), " "), "with Patroni: "+config.VIPManagerUnit)
 		require.False(s.T, s.replica().VIP.On)
 		ending := endingOf(startCluster, s.MustAs(s.newAdminHost(), startCluster))
 		require.NotContains(s.T, ending, "Patroni is stopped")

@@ -49,7 +49,7 @@ func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
 		step.ForgetCluster("delete the record of the cluster"))
 	if pl = step.UnlessDone(pl, v); !pl.Empty() {
 		pl.Consent = plan.ConsentFor(v, "delete", p.String())
-		pl.Consent.Shown = append(pl.Consent.Shown, describeOldCopies(v, guard.ReachableHostNames(v)...)...)
+		pl.Consent.Show(describeOldCopies(v, guard.ReachableHostNames(v)...)...)
 	}
 	return pl, nil
 }

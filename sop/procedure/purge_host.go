@@ -93,7 +93,7 @@ func checkHasNoMember(v view.View, h string) error {
 // is on the host, or a digest if the data has no readable ID.
 func (p PurgeHost) consent(v view.View) *plan.Consent {
 	hv, _ := v.Host(p.Host)
-	c := &plan.Consent{Verb: "delete", Shown: []string{"inventory: " + v.Inventory.Path, "host: " + p.Host}}
+	c := &plan.Consent{Verb: "delete", Shown: advice.NewNotes("inventory: "+v.Inventory.Path, "host: "+p.Host)}
 	left := []string{p.String(), v.Inventory.Path}
 	for _, path := range guard.EtcdDirs(v, p.Host) {
 		d := hv.Facts.Dirs[path]
@@ -102,13 +102,13 @@ func (p PurgeHost) consent(v view.View) *plan.Consent {
 			c.Code = view.ID(who.Cluster)
 			line += fmt.Sprintf(", member %s of cluster %s", view.ID(who.Member), view.ID(who.Cluster))
 		}
-		c.Shown = append(c.Shown, line)
+		c.Show(line)
 		for _, a := range d.Aside {
-			c.Shown = append(c.Shown, fmt.Sprintf("%s: %s, set aside", a.Path, textfmt.Bytes(a.Bytes)))
+			c.Show(fmt.Sprintf("%s: %s, set aside", a.Path, textfmt.Bytes(a.Bytes)))
 			left = append(left, a.Path)
 		}
 	}
-	c.Shown = append(c.Shown, describeOldCopies(v, p.Host)...)
+	c.Show(describeOldCopies(v, p.Host)...)
 	if c.Code == "" && view.CheckReadableOn(v, p.Host, view.DataDirs(v.Spec(p.Host))...) == nil {
 		c.Code = plan.Digest(strings.Join(left, "\n"))
 	}

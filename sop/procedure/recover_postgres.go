@@ -51,7 +51,7 @@ func announcePause(pl *plan.Plan, v view.View, d memberData) {
 func announce(pl *plan.Plan, v view.View, note advice.Note) {
 	plan.Warn(pl, v, note)
 	if pl.Consent != nil {
-		pl.Consent.Shown = append(pl.Consent.Shown, plan.FormatNote(v, note))
+		pl.Consent.Shown = slices.Concat(pl.Consent.Shown, plan.WriteNotes(v, note))
 	}
 }
 

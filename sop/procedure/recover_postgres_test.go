@@ -80,8 +80,8 @@ func TestRecoveryKeepsTheNewestData(t *testing.T) {
 				since(g, pg)
 				p := command()
 				res := g.Must(p)
-				require.Contains(t, strings.Join(res.Plan.Consent.Shown, "\n"), "Patroni of pg-test comes back paused")
-				require.Contains(t, res.Plan.Consent.Shown, "pg-test: choice: pg-test-2 on "+last)
+				require.Contains(t, strings.Join(res.Plan.Consent.Lines(), "\n"), "Patroni of pg-test comes back paused")
+				require.Contains(t, res.Plan.Consent.Lines(), "pg-test: choice: pg-test-2 on "+last)
 				require.Contains(t, endingOf(p, res), "Safe to walk away")
 				require.Equal(t, last, pg.Leader)
 				require.JSONEq(t, `{"slots":{"cdc":{}}}`, patroniConfig(g))
@@ -206,7 +206,7 @@ func TestRecoveryRemembersThatInstancesHaveDiverged(t *testing.T) {
 				mustStayPaused(g, command(), "earlier in this recovery")
 
 				g.Waive = []string{"postgres-leader:" + other}
-				warnings := oneLine(strings.Join(g.Must(command()).Plan.Warnings, " "))
+				warnings := oneLine(strings.Join(g.Must(command()).Plan.WarningTexts(), " "))
 				require.Regexp(t, "is given up. Its Patroni will stay stopped", warnings)
 				require.Equal(t, last, pg.Leader)
 				requireResumed(g)

@@ -231,16 +231,16 @@ func warnOfUnreachableHost(pl *plan.Plan, v view.View, h string) {
 // rollbackCommand returns the command that rolls back an interrupted removal. Until the member is
 // removed, only the endpoint lists have changed. After that, the host has to join again; migrate
 // sets its old data aside first. For a pending member, the command finishes adding it.
-func (r hostRemoval) rollbackCommand(v view.View) string {
+func (r hostRemoval) rollbackCommand(v view.View) advice.Command {
 	switch {
 	case len(r.alarms) > 0:
-		return ""
+		return advice.Command{}
 	case r.listed && !r.member.IsJoining():
-		return advice.ReloadConfig().GiveUp()
+		return advice.ReloadConfig()
 	case r.listed && !guard.HasStandardPeerURL(v, r.member):
-		return ""
+		return advice.Command{}
 	case !r.listed && step.HasLeftovers(v, r.host):
-		return migrateTo(append(voterHosts(v), r.host)).GiveUp()
+		return migrateTo(append(voterHosts(v), r.host))
 	}
-	return advice.AddMember(r.host).GiveUp()
+	return advice.AddMember(r.host)
 }

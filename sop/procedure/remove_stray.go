@@ -103,7 +103,7 @@ func removePendingStray(pl *plan.Plan, v view.View, m view.Member) {
 func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 	h := v.HostOf(m)
 	pl.Parting = append(hostsWithDataOf(v, m), h)
-	pl.GiveUp = advice.ReloadConfig().GiveUp()
+	pl.GiveUp = advice.ReloadConfig()
 	pl.Needs = hostRemoval{host: h, member: m, listed: true}.clusterSafeguards(v)
 	pl.Needs = replaceSafeguards(pl.Needs, guard.InventoryAgrees(pl.Parting...), guard.NothingElsePending(m))
 

@@ -188,7 +188,7 @@ func TestBrokenLearnerBlocksNeitherSnapshotNorRemoval(t *testing.T) {
 				require.Len(t, c.Members, 3)
 				if strings.Contains(name, "founded") { // its data is not ours
 					require.True(t, g.World.Machines[fake.Hosts[3]].Unit().Runs())
-					require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "removeMember "+fake.Hosts[3]+" -waive=own-data -reason=")
+					require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), "removeMember "+fake.Hosts[3]+" -waive=own-data -reason=")
 					g.Waive = []string{"own-data"}
 					time.Sleep(time.Second)
 					g.Must(removal(g, fake.Hosts[3]))

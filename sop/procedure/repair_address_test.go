@@ -128,8 +128,8 @@ func TestRenumberingAMajority(t *testing.T) {
 			g.Must(procedure.StopMember{Hosts: hosts})
 			g.Must(g.Survivors(time.Now()))
 			pl := g.Must(g.Restore(time.Now())).Plan
-			require.Contains(g.T, strings.Join(pl.Consent.Shown, " "), "no copy of them runs")
-			require.NotContains(g.T, strings.Join(pl.Warnings, " "), "starting them")
+			require.Contains(g.T, strings.Join(pl.Consent.Lines(), " "), "no copy of them runs")
+			require.NotContains(g.T, strings.Join(pl.WarningTexts(), " "), "starting them")
 			requireServesAt(g, hosts...)
 		})
 	}
@@ -249,7 +249,7 @@ func TestRenumberingRestartsPatronis(t *testing.T) {
 			changePrimary(g.World.Machines[primary])
 			pl := plannedBy(g, g.Operator(), g.Restore(time.Now()))
 			require.Equal(g.T, restarted, hostsWithStep(pl, plan.StepRestartPatroni))
-			require.NotContains(g.T, strings.Join(pl.Warnings, " "), "may still work")
+			require.NotContains(g.T, strings.Join(pl.WarningTexts(), " "), "may still work")
 		})
 	}
 	all := []string{oldA, newA, oldB, newB, oldC, newC}

@@ -170,7 +170,7 @@ func TestReplaceUncompared(t *testing.T) {
 		op := g.Operator()
 		pl, _, err := op.Runner.Explain(context.Background(), fake.Replace(2, 4))
 		require.NoError(g.T, err)
-		require.Contains(g.T, strings.Join(pl.Warnings, "\n"), unknown+": nothing has been compacted yet")
+		require.Contains(g.T, strings.Join(pl.WarningTexts(), "\n"), unknown+": nothing has been compacted yet")
 
 		c := g.Etcd()
 		c.DBSize = 2 * guard.MaxHashedSize

@@ -108,7 +108,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		),
 	}
 	if pl.Consent == nil { // otherwise it would affect the old cluster's data, which must be kept
-		pl.GiveUp = string(advice.TargetDestroyCluster)
+		pl.GiveUp = advice.Run(advice.TargetDestroyCluster)
 	}
 	plan.Warn(&pl, v, p.warnings(v, record, endpoints)...)
 	announceAddresses(&pl, v)
@@ -197,7 +197,7 @@ func (p Restore) consent(v view.View, record view.Restoring) *plan.Consent {
 	}
 	c := plan.ConsentFor(v, "set aside the remaining data of this cluster, and restore a snapshot", p.String())
 	c.Code = record.Code
-	c.Shown = append(c.Shown,
+	c.Show(
 		"snapshot: "+p.File,
 		"taken: "+taken,
 		fmt.Sprintf("revision: %d, %d keys, %s, sha256 %s", s.Revision, s.Keys, textfmt.Bytes(s.Bytes),

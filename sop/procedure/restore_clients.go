@@ -138,7 +138,7 @@ func (p Restore) announceStranded(pl *plan.Plan, v view.View, record view.Restor
 			if pl.Consent == nil {
 				pl.Consent = &plan.Consent{Verb: "restore a snapshot, and restart a primary", Code: record.Code}
 			}
-			pl.Consent.Shown = append(pl.Consent.Shown, "writes to PostgreSQL stop: "+i.String())
+			pl.Consent.Show("writes to PostgreSQL stop: " + i.String())
 		}
 		announce(pl, v, advice.Note{Host: name, Details: line})
 	}

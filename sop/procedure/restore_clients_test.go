@@ -57,8 +57,8 @@ func TestRestoreOntoOtherHosts(t *testing.T) {
 	onOtherHost(t, "a running primary needs consent", func(g *fake.Rig, _ *fake.Postgres) {
 		pl, v, err := withoutOldHost(g).Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 		require.NoError(g.T, err)
-		require.Contains(g.T, strings.Join(pl.Consent.Shown, " "), "restarts its primary")
-		require.Contains(g.T, pl.Consent.Shown, "writes to PostgreSQL stop: pg-test-1 on "+fake.PgHosts[0])
+		require.Contains(g.T, strings.Join(pl.Consent.Lines(), " "), "restarts its primary")
+		require.Contains(g.T, pl.Consent.Lines(), "writes to PostgreSQL stop: pg-test-1 on "+fake.PgHosts[0])
 		require.Contains(g.T, oneLine(pl.Summary(v)), "edit "+config.PatroniPath)
 		require.Equal(g.T, fake.PgHosts, hostsWithStep(pl, plan.StepRestartPatroni), "the primary comes first")
 		g.MustAs(withoutOldHost(g), g.Restore(time.Now()))
@@ -105,7 +105,7 @@ func TestRestoreOntoOtherHosts(t *testing.T) {
 		g.World.Machines[fake.PgHosts[1]].Patroni.Seen = time.Now()
 		pl, _, err := withoutOldHost(g).Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 		require.NoError(g.T, err)
-		require.Contains(g.T, strings.Join(pl.Warnings, " "), fake.PgHosts[1]+" may still work")
+		require.Contains(g.T, strings.Join(pl.WarningTexts(), " "), fake.PgHosts[1]+" may still work")
 		require.Empty(g.T, hostsWithStep(pl, plan.StepRefreshPatroni))
 		require.Empty(g.T, hostsWithStep(pl, plan.StepRestartPatroni))
 	})
@@ -154,7 +154,7 @@ func TestRestoreOntoOtherHostsAnnouncesRestarts(t *testing.T) {
 		onOtherHost(t, name, func(g *fake.Rig, _ *fake.Postgres) {
 			changePrimary(g.World.Machines[fake.PgHosts[0]])
 			pl := plannedBy(g, withoutOldHost(g), g.Restore(time.Now()))
-			text := strings.Join(pl.Warnings, "\n")
+			text := strings.Join(pl.WarningTexts(), "\n")
 			require.Equal(g.T, ofPatroni, strings.Contains(text, fake.PgHosts[0]+" knows only the old members"), text)
 			require.Equal(g.T, ofPostgres, pl.Consent != nil, text)
 			require.NotContains(g.T, text, "may still work")
@@ -192,7 +192,7 @@ func TestRestoreSaysThatItTurnsAuthenticationOff(t *testing.T) {
 		shown := func(op *fake.Operator) string {
 			pl, _, err := op.Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 			require.NoError(t, err)
-			return strings.Join(pl.Consent.Shown, " ")
+			return strings.Join(pl.Consent.Lines(), " ")
 		}
 		require.NotContains(t, shown(g.Operator()), "authentication")
 		enableAuthByHand(g)

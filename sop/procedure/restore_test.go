@@ -64,7 +64,7 @@ func TestRestore(t *testing.T) {
 		require.NoError(t, err, op.Transcript())
 		require.NotEqual(t, was, res.View.ClusterID())
 		require.Len(t, res.View.LivingVoters(), 3)
-		require.Contains(t, res.Plan.Warnings[0], "5 revisions, 5 to 9, are lost")
+		require.Contains(t, res.Plan.WarningTexts()[0], "5 revisions, 5 to 9, are lost")
 		require.Equal(t, view.ID(was), op.Consent[0].Code)
 		for _, h := range fake.Hosts[:3] {
 			require.Len(t, g.World.Machines[h].DirFacts(config.DefaultDataDir).Aside, 1)
@@ -238,7 +238,7 @@ func TestRestoreRisesEachTime(t *testing.T) {
 			require.NoError(t, err, op.Transcript())
 			require.Greater(t, g.Etcd().Revision, seen)
 			if serves {
-				require.Contains(t, res.Plan.Warnings[0], fmt.Sprintf("the writes of %d revisions,", seen-p.Snapshot.Revision-view.Bump), "and not those that were skipped")
+				require.Contains(t, res.Plan.WarningTexts()[0], fmt.Sprintf("the writes of %d revisions,", seen-p.Snapshot.Revision-view.Bump), "and not those that were skipped")
 			}
 		}
 	})
@@ -444,7 +444,7 @@ func TestRestoreWithACAThatEnds(t *testing.T) {
 		op := g.Operator()
 		res, err := op.Do(g.Restore(time.Now()))
 		require.NoError(t, err, op.Transcript())
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the CA expires at 2000-01-11T")
+		require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), "the CA expires at 2000-01-11T")
 		g.World.Machines[fake.Hosts[0]].Kill()
 		g.World.Machines[fake.Hosts[1]].Kill()
 		time.Sleep(11 * 24 * time.Hour)
@@ -614,7 +614,7 @@ func TestRestoreThatWasNeverEnded(t *testing.T) {
 		time.Sleep(time.Hour)
 		anew := g.Clone(filepath.Join(fake.TempDir(g.T), "anew"))
 		res := g.Must(g.Restore(time.Now()))
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "only finishes the restore")
+		require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), "only finishes the restore")
 		require.Equal(t, first, g.OnlyID())
 
 		p := anew.Restore(time.Now())
@@ -638,12 +638,12 @@ func TestRestoreWhereAllHaveTheirData(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		plan, _, err := g.Operator().Runner.Explain(context.Background(), g.Restore(time.Now()))
 		require.NoError(t, err)
-		require.Contains(t, strings.Join(plan.Warnings, "\n"), "starting them brings the cluster back")
+		require.Contains(t, strings.Join(plan.WarningTexts(), "\n"), "starting them brings the cluster back")
 
 		g.Write(fake.InventoryText(1, "", "")) // as after forgetHost
 		plan, _, _ = g.Operator().Runner.Explain(context.Background(), g.Restore(time.Now()))
-		require.NotEmpty(t, plan.Warnings)
-		require.NotContains(t, strings.Join(plan.Warnings, "\n"), "form a quorum")
+		require.NotEmpty(t, plan.WarningTexts())
+		require.NotContains(t, strings.Join(plan.WarningTexts(), "\n"), "form a quorum")
 	})
 }
 

@@ -43,7 +43,7 @@ func TestRestoreChecksTheLoginsOfTheClients(t *testing.T) {
 				pl, _, err := g.Operator().Runner.Explain(context.Background(), p)
 				require.NoError(t, err)
 
-				shown := strings.Join(pl.Consent.Shown, "\n")
+				shown := strings.Join(pl.Consent.Lines(), "\n")
 				require.Contains(t, shown, c.says)
 				require.Equal(t, c.says != "", strings.Contains(shown, "user shop"), shown)
 				addsUser := false

@@ -81,7 +81,7 @@ func TestEarlierDataIsNoOldCopy(t *testing.T) {
 		require.NotContains(g.T, status, "does not need: "+earlier)
 		require.Contains(g.T, status, "does not need: "+moved)
 
-		shown := g.Must(procedure.PurgeCluster{}).Plan.Consent.Shown
+		shown := g.Must(procedure.PurgeCluster{}).Plan.Consent.Lines()
 		require.Contains(g.T, strings.Join(shown, "\n"), earlier+"; it may be the last copy")
 	})
 }

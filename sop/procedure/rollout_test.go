@@ -315,7 +315,7 @@ func TestRepairEditsOnlyTheWrongSetting(t *testing.T) {
 
 		g.StopEtcd(odd)
 		g.EditConf(odd, "election-timeout: 1000", "election-timeout: [")
-		warnings := g.Must(procedure.RepairMember{Hosts: []string{odd}, Since: time.Now()}).Plan.Warnings
+		warnings := g.Must(procedure.RepairMember{Hosts: []string{odd}, Since: time.Now()}).Plan.WarningTexts()
 		require.Contains(g.T, strings.Join(warnings, "\n"), "does not have: log-level")
 	})
 }

@@ -64,7 +64,7 @@ func TestMoveTakesTheUnitAlong(t *testing.T) {
 	}
 	withWish(t, "etcd_data: "+newDataDir, func(g *fake.Rig) {
 		prepare(g)
-		warnings := g.Must(fake.RollOut()).Plan.Warnings
+		warnings := g.Must(fake.RollOut()).Plan.WarningTexts()
 		require.Contains(g.T, strings.Join(warnings, "\n"), "/srv/etcd is on the file system / (ext4, /dev/sda1)")
 		require.NotContains(g.T, g.Content(first, config.UnitPath), config.DefaultDataDir)
 		require.Contains(g.T, g.Content(first, dropIn), "=/srv/etcd /data/etcd2")

@@ -112,7 +112,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 	}
 	remaining := step.UnlessDone(pl, v)
 	if remaining.Empty() {
-		plan.Warn(&remaining, v, slices.Concat(p.nextPhaseNote(v), pl.Notes())...)
+		plan.Warn(&remaining, v, slices.Concat(p.nextPhaseNote(v), pl.Warnings)...)
 	}
 	return remaining, nil
 }

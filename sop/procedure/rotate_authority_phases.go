@@ -25,7 +25,7 @@ func (p RotateAuthority) planTrust(v view.View) plan.Plan {
 	}
 	plan.Warn(&pl, v, unknownClientWarnings(v)...)
 	if v.Admin.Rotation.Old == nil { // once the new CA signs, it is too late to abandon
-		pl.GiveUp = RotateAuthority{Stride: view.Abandon}.String()
+		pl.GiveUp = advice.RotateCA(view.Abandon)
 	}
 	return pl
 }

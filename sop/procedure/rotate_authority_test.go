@@ -365,7 +365,7 @@ func TestRotateCALeavesServersAlone(t *testing.T) {
 		op := g.Operator()
 		res, err := op.Do(procedure.RotateAuthority{Stride: view.Sign})
 		require.NoError(g.T, err, op.Transcript())
-		require.Contains(g.T, res.Plan.Warnings[0], "so it is not changed")
+		require.Contains(g.T, res.Plan.WarningTexts()[0], "so it is not changed")
 		require.Equal(g.T, was, g.Content(fake.PgHosts[0], fake.ClientCert))
 		g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Retire}, "clients-renewed")
 		g.Must(procedure.RotateAuthority{Stride: view.Sign, Clients: true})

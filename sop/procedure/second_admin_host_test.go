@@ -130,7 +130,7 @@ func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
 				op := unaware(g)
 				res, err := op.Do(fake.To(4, 5, 6))
 				require.NoError(g.T, err, op.Transcript())
-				require.Equal(g.T, "migrate "+strings.Join(fake.Hosts[:6], ","), res.Plan.GiveUp,
+				require.Equal(g.T, "migrate "+strings.Join(fake.Hosts[:6], ","), res.Plan.GiveUp.String(),
 					"without the journal, it is not known which voters the migration has added")
 				patronisSeeEtcd(g)
 				require.Contains(g.T, op.Transcript(), "restart etcd", "Patroni is made to ask")

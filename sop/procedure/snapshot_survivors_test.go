@@ -106,7 +106,7 @@ func TestRestoreOfSurvivorsThatServedAgain(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			plan, _, err := g.Operator().Runner.Explain(context.Background(), g.Restore(time.Now()))
 			require.NoError(t, err)
-			require.Contains(t, plan.Warnings[0], "their number is unknown")
+			require.Contains(t, plan.WarningTexts()[0], "their number is unknown")
 		})
 	}
 }
@@ -125,9 +125,9 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		op := g.Operator()
 		res, err := op.Do(g.Survivors(time.Now()))
 		require.NoError(t, err, op.Transcript())
-		require.Contains(t, res.Plan.Warnings[0], fake.Hosts[4]+" is the source of the snapshot: its log ends at term 2, index ")
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), fake.Hosts[3]+" has a log that ends at term 2, index ")
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the last 2 entries of that log are not marked as committed, but are kept")
+		require.Contains(t, res.Plan.WarningTexts()[0], fake.Hosts[4]+" is the source of the snapshot: its log ends at term 2, index ")
+		require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), fake.Hosts[3]+" has a log that ends at term 2, index ")
+		require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), "the last 2 entries of that log are not marked as committed, but are kept")
 		saved, err := snapshotfile.ReadSnapshot(g.File())
 		require.NoError(t, err)
 		require.True(t, saved.Survivor)
@@ -138,7 +138,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		op = g.Operator()
 		res, err = op.Do(g.Restore(time.Now()))
 		require.NoError(t, err, op.Transcript())
-		require.Contains(t, res.Plan.Warnings[0], "no data is lost from any readable member")
+		require.Contains(t, res.Plan.WarningTexts()[0], "no data is lost from any readable member")
 		require.Len(t, res.View.LivingVoters(), 5)
 
 		// The snapshot does not cover what the restored cluster has written since.
@@ -148,7 +148,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		plan, _, err := g.Operator().Runner.Explain(context.Background(), g.Restore(time.Now()))
 		require.NoError(t, err)
-		require.Contains(t, plan.Warnings[0], "their number is unknown")
+		require.Contains(t, plan.WarningTexts()[0], "their number is unknown")
 	})
 }
 

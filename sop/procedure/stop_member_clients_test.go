@@ -28,7 +28,7 @@ func TestStopMemberKeepsKnownClients(t *testing.T) {
 		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), stopFirst)
 		require.NoError(t, err)
 		require.Empty(t, pl.Objections(v), "a running Patroni has discovered the other members")
-		require.Contains(t, strings.Join(pl.Warnings, "\n"), config.PatroniPath+onlyFirst+": a running Patroni")
+		require.Contains(t, strings.Join(pl.WarningTexts(), "\n"), config.PatroniPath+onlyFirst+": a running Patroni")
 
 		list(config.VIPManagerPath, config.EditVIPManager, 1)
 		require.Contains(t, g.Refusal(g.Operator(), stopFirst, safeguard.StaleClients).Found, config.VIPManagerPath+onlyFirst)

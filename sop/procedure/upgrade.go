@@ -154,15 +154,15 @@ func (p Upgrade) warnings(v view.View, to version.Version) (all []advice.Note) {
 }
 
 // rollbackCommand returns the command that rolls back an interrupted upgrade.
-func (p Upgrade) rollbackCommand(v view.View) string {
+func (p Upgrade) rollbackCommand(v view.View) advice.Command {
 	low, high := view.ReleaseRange(v)
 	switch {
 	case p.Down:
-		return advice.Upgrade(high.String()).GiveUp()
+		return advice.Upgrade(high.String())
 	case low.String() == p.Version, hasNoWayBack(v) && len(v.Voters()) == 1 && view.MinorVersion(p.Version) != low.Line():
-		return ""
+		return advice.Command{}
 	}
-	return advice.Downgrade(low.String()).GiveUp()
+	return advice.Downgrade(low.String())
 }
 
 // manualRollback returns the manual rollback for a cluster that lost its quorum because the new etcd

@@ -304,7 +304,7 @@ func TestUpgradeTriesBeforeItStops(t *testing.T) {
 		require.Contains(g.T, r.Found, `"flag provided but not defined: -what"`)
 		require.True(g.T, r.Changed)
 		require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
-		require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp)
+		require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp.String())
 		require.NotContains(g.T, strings.Join(g.World.Sent, "\n"), "restart")
 
 		g.Must(procedure.Upgrade{Version: "3.6.16", Down: true})
@@ -336,7 +336,7 @@ func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
 				require.Contains(g.T, refusal.Found, "etcd.service on "+h+" is in a crash loop")
 				require.Contains(g.T, refusal.Show.String(), "journalctl -u etcd")
 				require.Less(g.T, time.Since(began), 2*time.Minute)
-				require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp)
+				require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp.String())
 				require.ErrorContains(g.T, err, "rolled back on "+h+" (the binary of etcd 3.6.16), and the member serves")
 				require.Contains(g.T, g.Running(), h+" 3.6.16")
 				require.Contains(g.T, g.Running(), fake.Hosts[0]+" 3.6.16")
@@ -457,7 +457,7 @@ func TestDowngrade(t *testing.T) {
 		require.Empty(g.T, g.Etcd().Down, "etcd itself ends it")
 
 		res := up.Must(procedure.Upgrade{Version: "3.7.3"})
-		require.Contains(g.T, strings.Join(res.Plan.Warnings, "\n"), "a downgrade is in progress and will be cancelled")
+		require.Contains(g.T, strings.Join(res.Plan.WarningTexts(), "\n"), "a downgrade is in progress and will be cancelled")
 		require.Equal(g.T, fake.RunningText("3.7.3", 3), up.Running())
 		require.Empty(g.T, up.Etcd().Down)
 	})

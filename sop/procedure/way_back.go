@@ -44,7 +44,7 @@ func IsResumed(p plan.Procedure, v view.View) bool { return unfinishedRun(v).Pro
 // AfterRun returns v as the next run will see it. A View has the journals from before its own run.
 func AfterRun(p plan.Procedure, began plan.Plan, v view.View) view.View {
 	if !IsResumed(p, v) {
-		v.Admin.UnfinishedRun = view.UnfinishedRun{Procedure: p.String(), GiveUp: began.GiveUp}
+		v.Admin.UnfinishedRun = view.UnfinishedRun{Procedure: p.String(), GiveUp: began.GiveUp.Stored()}
 	}
 	return v
 }
@@ -53,14 +53,12 @@ func unfinishedRun(v view.View) view.UnfinishedRun { return v.Admin.UnfinishedRu
 
 // firstGiveUp returns the Plan.GiveUp of the run that p resumes, or else fromNow. The cluster does not
 // show which of its members such a run has added.
-func firstGiveUp(p plan.Procedure, v view.View, fromNow string) string {
-	if first := unfinishedRun(v).GiveUp; IsResumed(p, v) && first != "" {
+func firstGiveUp(p plan.Procedure, v view.View, fromNow advice.Command) advice.Command {
+	if first := unfinishedRun(v).GiveUpCommand(); IsResumed(p, v) && first.IsCall() {
 		return first
 	}
 	return fromNow
 }
-
-func parseGiveUp(text string) advice.Command { return advice.ParseCall(strings.Fields(text)) }
 
 // votersAfter returns the hosts that have a voter once a call of migrate or addMember has run.
 func votersAfter(call advice.Command) []string {
@@ -77,9 +75,9 @@ func migrateTo(hosts []string) advice.Command {
 
 func commandBack(p plan.Procedure, began, remaining plan.Plan, v view.View) advice.Command {
 	if removal, ok := plan.ProcedureAs[RemoveMember](p); ok && v.Exists() {
-		return parseGiveUp(newHostRemoval(v, removal.Host).rollbackCommand(v))
+		return newHostRemoval(v, removal.Host).rollbackCommand(v)
 	}
-	first := parseGiveUp(began.GiveUp)
+	first := began.GiveUp
 	namesTheStart := first.Calls(advice.TargetMigrate, advice.TargetRemoveMember, advice.TargetUpgrade)
 	switch {
 	case first.Calls(advice.TargetMigrate) && hasDeadVoterLeft(first, began, v):
@@ -87,7 +85,7 @@ func commandBack(p plan.Procedure, began, remaining plan.Plan, v view.View) advi
 	case namesTheStart || remaining.Empty():
 		return first
 	}
-	return parseGiveUp(remaining.GiveUp)
+	return remaining.GiveUp
 }
 
 // hasDeadVoterLeft reports whether a relocation has not got past the removal of its dead voters. It has
@@ -181,5 +179,5 @@ func wayBackFromTeardown(p plan.Procedure, remaining plan.Plan, v view.View) Way
 		return WayBack{Command: advice.Run(advice.TargetStartMember, strings.Join(hosts, ","))}
 	}
 	const lost = "the former cluster. Data that was set aside stays in .removed-TIME in each data directory"
-	return WayBack{Command: parseGiveUp(remaining.GiveUp), Lost: []string{lost}}
+	return WayBack{Command: remaining.GiveUp, Lost: []string{lost}}
 }

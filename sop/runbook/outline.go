@@ -338,11 +338,11 @@ func (e *execution) addConsent(pl *plan.Plan, v view.View) {
 		return
 	}
 	code := view.ID(v.OwnClusterID())
-	consent := plan.Consent{Verb: "delete", Code: code, Shown: []string{"inventory: " + v.Inventory.Path, "cluster ID: " + code}}
+	consent := plan.Consent{Verb: "delete", Code: code, Shown: advice.NewNotes("inventory: "+v.Inventory.Path, "cluster ID: "+code)}
 	if pl.Consent != nil {
 		consent = *pl.Consent
 	}
-	consent.Shown = slices.Concat(lines, consent.Shown)
+	consent.Shown = slices.Concat(advice.NewNotes(lines...), consent.Shown)
 	pl.Consent = &consent
 }
 

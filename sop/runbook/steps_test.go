@@ -143,7 +143,7 @@ func TestConditionOfALaterStepSaysNothing(t *testing.T) {
 		}})
 		require.Contains(t, s.Etcd().Keys, "/app/mode")
 		require.NotContains(t, s.Etcd().Keys, "/tmp/a")
-		shown := strings.Join(o.op.Consent[0].Shown, "\n")
+		shown := strings.Join(o.op.Consent[0].Lines(), "\n")
 		require.Contains(t, shown, "/tmp/, which now has 0 keys")
 		require.NotContains(t, shown, "/empty/")
 	})

@@ -1,6 +1,10 @@
 package view
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+)
 
 // An UnfinishedRun is a command that has made changes from this admin host, in one run or in several,
 // and has not reached its goal.
@@ -13,6 +17,9 @@ type UnfinishedRun struct {
 	// Previous is the command that was unfinished when this one began; nil if there was none.
 	Previous *UnfinishedRun
 }
+
+// GiveUpCommand returns the call that GiveUp stores.
+func (r UnfinishedRun) GiveUpCommand() advice.Command { return advice.ParseStored(r.GiveUp) }
 
 // A FailedRun is a command that has ended with an error.
 type FailedRun struct {

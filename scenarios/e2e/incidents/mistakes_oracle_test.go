@@ -87,7 +87,7 @@ func explanation(edits []edit, log string, diagnoses []report.Diagnosis) string 
 	var text string
 	for _, d := range diagnoses {
 		if d.NeedsAction() {
-			text += strings.Join(append([]string{d.Message, d.Cause, d.Manual}, d.Evidence...), "\n") + "\n"
+			text += strings.Join(append([]string{d.Message, d.Cause, d.Manual}, advice.NoteStrings(d.Evidence)...), "\n") + "\n"
 		}
 	}
 	for _, e := range edits {

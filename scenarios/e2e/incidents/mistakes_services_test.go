@@ -74,7 +74,7 @@ func (e serviceEdit) judge(diagnoses []report.Diagnosis) error {
 	var all, explained string
 	for _, d := range diagnoses {
 		if d.NeedsAction() {
-			explained += strings.Join(append([]string{d.Cause, d.Manual}, d.Evidence...), "\n") + "\n"
+			explained += strings.Join(append([]string{d.Cause, d.Manual}, advice.NoteStrings(d.Evidence)...), "\n") + "\n"
 			all += d.Message + "\n" + d.Cause + d.Manual + "\n"
 		}
 	}

@@ -22,7 +22,7 @@ func TestGrowAndShrink(t *testing.T) {
 	t.Parallel()
 	rig := labtest.Build(t, labtest.OneHost, h11, h12, h13, h14)
 	res := labtest.MustRun(t, rig, labtest.Create("grow"))
-	require.NotEmpty(t, res.Plan.Warnings, "one member is said aloud")
+	require.NotEmpty(t, res.Plan.WarningTexts(), "one member is said aloud")
 
 	labtest.Chain(t, "grow from 1 to 5", func(t *testing.T) {
 		for i, name := range []string{h11, h12, h13, h14} {
@@ -31,7 +31,7 @@ func TestGrowAndShrink(t *testing.T) {
 			require.Empty(t, res.View.Learners())
 			labtest.RequireConsistent(t, rig)
 			if i == 0 {
-				require.Contains(t, res.Plan.Warnings[0], "tolerates no failure")
+				require.Contains(t, res.Plan.WarningTexts()[0], "tolerates no failure")
 			}
 		}
 	})
@@ -103,7 +103,7 @@ func TestRemoveTheDead(t *testing.T) {
 		require.NoError(t, rig.Lab.Power(t.Context(), h13, false))
 		res := labtest.MustRun(t, rig, labtest.Remove(h13))
 		require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
-		require.Contains(t, res.Plan.Warnings[len(res.Plan.Warnings)-1], "purgeHost "+h13)
+		require.Contains(t, res.Plan.WarningTexts()[len(res.Plan.WarningTexts())-1], "purgeHost "+h13)
 		// The host comes back with its data, and its etcd finds that it was removed from the
 		// cluster.
 		require.NoError(t, rig.Lab.Power(t.Context(), h13, true))

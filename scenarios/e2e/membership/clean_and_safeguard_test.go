@@ -98,7 +98,7 @@ func TestSafeguardTable(t *testing.T) {
 		r := g.Refused(t, labtest.CreateWithNewToken(t, yes, no), "consent", labtest.WithoutConsent(&asked))
 		require.Contains(t, r.Found, "etcd", "a cluster's name is no consent")
 		require.Equal(t, view.ID(id), asked.Code)
-		shown := strings.Join(asked.Shown, "\n")
+		shown := strings.Join(asked.Lines(), "\n")
 		require.Contains(t, shown, rg.Inventory())
 		require.Contains(t, shown, "https://"+h12+":2380")
 		require.Contains(t, shown, "keys: ")

@@ -53,7 +53,7 @@ func TestRestore(t *testing.T) {
 		_, err := labtest.Run(t, rig, labtest.Restore(t, file), labtest.WithoutConsent(&asked))
 		require.ErrorIs(t, err, plan.ErrRefused)
 		require.Equal(t, view.ID(old), asked.Code)
-		require.Contains(t, fmt.Sprint(asked.Shown), fmt.Sprintf("the writes of 7 revisions, %d to %d, are lost", kept+1, newest))
+		require.Contains(t, fmt.Sprint(asked.Lines()), fmt.Sprintf("the writes of 7 revisions, %d to %d, are lost", kept+1, newest))
 
 		res := labtest.MustRun(t, rig, labtest.Restore(t, file))
 		id = res.View.ClusterID()

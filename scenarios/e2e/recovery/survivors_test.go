@@ -141,7 +141,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			labtest.RefusedBy(t, rig, p, "survivors")
 			before := g.ReadState(t)
 			res := labtest.MustRun(t, rig, p, labtest.Waiving("survivors:"+h10, "survivors:"+h11, "survivors:"+h12))
-			require.Contains(t, res.Plan.Warnings[0], h13+" is the source of the snapshot: its log ends at term")
+			require.Contains(t, res.Plan.WarningTexts()[0], h13+" is the source of the snapshot: its log ends at term")
 			for _, line := range g.ReadState(t).Diff(before) {
 				require.NotContains(t, line, config.DefaultDataDir+"/member", "what is left of the cluster was only read")
 			}

@@ -19,14 +19,14 @@ func TestRestartFailureNamesTheMembersOwnDiagnosis(t *testing.T) {
 	found := []report.Diagnosis{
 		{ID: "settings-drift", Host: "A", Message: "the settings differ"},
 		{ID: "tls-file-missing", Host: "B", Message: "B has no key"},
-		{ID: "tls-file-missing", Host: "A", Message: "A has no key", Evidence: []string{"open server-new.key: no such file"}},
+		{ID: "tls-file-missing", Host: "A", Message: "A has no key", Evidence: advice.NewNotes("open server-new.key: no such file")},
 	}
 	require.Equal(t, "A has no key [tls-file-missing]\nopen server-new.key: no such file", CauseOn("A", found))
 	require.Equal(t, "B has no key [tls-file-missing]", CauseOn("C", found), "another member's fault can keep it out")
 
 	cutOff := report.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no such host", Cause: "The cause is not known.", CauseUnknown: true}
 	require.Empty(t, CauseOn("A", []report.Diagnosis{cutOff}))
-	cutOff.Evidence = []string{"a line of its log"}
+	cutOff.Evidence = advice.NewNotes("a line of its log")
 	require.Empty(t, CauseOn("A", []report.Diagnosis{cutOff}))
 	require.Equal(t, "no such host [member-partitioned]\na line of its log", CauseOn("B", []report.Diagnosis{cutOff}))
 	cutOff = report.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no leader", Cause: "A host name cannot be resolved."}

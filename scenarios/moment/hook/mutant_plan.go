@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -48,7 +49,8 @@ func offTheList(p plan.Plan, v view.View) plan.Plan {
 func blamingTheNetwork(p plan.Plan, v view.View) plan.Plan {
 	for _, s := range p.Steps() {
 		if s.ID == plan.StepSetAsideData {
-			p.Warnings = append(slices.Clone(p.Warnings), s.Host+" cannot be reached: its etcd is not stopped and its data stays")
+			p.Warnings = append(slices.Clone(p.Warnings),
+				advice.NewNote(s.Host+" cannot be reached: its etcd is not stopped and its data stays"))
 		}
 	}
 	return withoutStage(plan.StepSetAsideData)(p, v)

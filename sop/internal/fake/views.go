@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -38,7 +39,7 @@ var ErrAny = errors.New("any")
 func holds(view.View) error      { return nil }
 func neverHolds(view.View) error { return ErrAny }
 func Add(h string) plan.Plan {
-	return plan.Plan{GiveUp: "removeMember " + h, Stages: []plan.Stage{{Title: "s", Steps: []plan.Step{
+	return plan.Plan{GiveUp: advice.RemoveMember(h), Stages: []plan.Stage{{Title: "s", Steps: []plan.Step{
 		{Title: "save a snapshot", Until: holds, Act: plan.SaveSnapshot{}},
 		{Title: "add as learner", Until: neverHolds, Act: plan.AddLearner{Host: h}},
 		{Title: "wait", Host: h, Until: neverHolds},

@@ -157,7 +157,7 @@ func GiveUpCommand(ending string) advice.Command {
 	if line == nil {
 		return advice.Command{}
 	}
-	return advice.ParseCall(strings.Fields(line[1]))
+	return advice.ParseStored(line[1])
 }
 
 // GiveUp runs the command under "Give up" in the last lines of a run, if there is one. It requires that

@@ -31,7 +31,7 @@ func TestTakingDownWarnsOfDataInAnotherDirectory(t *testing.T) {
 				g.Beside("group_vars/etcd.yml", "etcd_data: "+data+"\n")
 				plan, _, err := g.Operator().Runner.Explain(g.T.Context(), p)
 				require.NoError(g.T, err, p)
-				require.Equal(g.T, warned, strings.Contains(strings.Join(plan.Warnings, "\n"), "has its data in /data/etcd, and the inventory says"), "%s with %s", p, data)
+				require.Equal(g.T, warned, strings.Contains(strings.Join(plan.WarningTexts(), "\n"), "has its data in /data/etcd, and the inventory says"), "%s with %s", p, data)
 			}
 		}
 	})

@@ -738,10 +738,10 @@ func TestSecondCA(t *testing.T) {
 func TestLikelyMistakes(t *testing.T) {
 	fake.InFakeTime(t, 2, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(2, "", "        etcd_port: 12379\n"))
-		said := strings.Join(g.Must(g.Create()).Plan.Warnings, "\n")
+		said := strings.Join(g.Must(g.Create()).Plan.WarningTexts(), "\n")
 		require.Contains(t, said, "pigsty.yml:10: etcd_port 12379 is set only on group etcd, so PostgreSQL and infra hosts would connect to port 2379 (set it in all.vars)")
 		require.Contains(t, said, "2 members: they tolerate no failure")
-		require.NotContains(t, strings.Join(g.Must(procedure.Restart{Since: time.Now()}).Plan.Warnings, "\n"), "etcd_port")
+		require.NotContains(t, strings.Join(g.Must(procedure.Restart{Since: time.Now()}).Plan.WarningTexts(), "\n"), "etcd_port")
 	})
 }
 
@@ -783,7 +783,7 @@ func TestHints(t *testing.T) {
 			p.Clean = &yes
 			plan, _, err := g.Operator().Runner.Explain(context.Background(), p)
 			require.NoError(g.T, err)
-			require.Empty(g.T, plan.GiveUp)
+			require.Empty(g.T, plan.GiveUp.String())
 		})
 	})
 	t.Run("a database near its quota is defragmented", func(t *testing.T) {

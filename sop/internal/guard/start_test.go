@@ -127,7 +127,7 @@ func TestIgnoredDangerousSettingOnlyWarns(t *testing.T) {
 		g.UpWith()
 		g.PutFile(fake.Hosts[1], fake.TestDropIn, "[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true")
 		res := g.Must(procedure.Restart{Since: time.Now()})
-		require.True(g.T, slices.ContainsFunc(res.Plan.Warnings, func(w string) bool { return strings.Contains(w, "etcd ignores it") }), "%q", res.Plan.Warnings)
+		require.True(g.T, slices.ContainsFunc(res.Plan.WarningTexts(), func(w string) bool { return strings.Contains(w, "etcd ignores it") }), "%q", res.Plan.WarningTexts())
 	})
 }
 

@@ -28,7 +28,7 @@ func TestChangeOfMembersNamesTheProxysNewList(t *testing.T) {
 		warnings := func(p plan.Procedure) string {
 			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), p)
 			require.NoError(t, err)
-			return strings.Join(pl.Warnings, "\n")
+			return strings.Join(pl.WarningTexts(), "\n")
 		}
 		require.Regexp(t, "the proxy at "+proxyAddress+" .* must become "+strings.Join(fake.Hosts[:4], ":2379,")+":2379",
 			warnings(procedure.AddMember{Host: fake.Hosts[3]}))

@@ -168,6 +168,6 @@ func TestNewMemberAndSettingsThatAreNotRolledOut(t *testing.T) {
 		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), add)
 		require.NoError(t, err)
 		require.Empty(t, pl.Objections(v), "each member's own address is no difference")
-		require.Contains(t, strings.Join(pl.Warnings, "\n"), "do not have the inventory's listen-client-http-urls, max-txn-ops yet")
+		require.Contains(t, strings.Join(pl.WarningTexts(), "\n"), "do not have the inventory's listen-client-http-urls, max-txn-ops yet")
 	})
 }

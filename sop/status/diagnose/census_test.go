@@ -143,7 +143,7 @@ func TestEveryPatroniWaitsForEtcd(t *testing.T) {
 		require.NotContains(t, dueIDs(c.status()), "patroni-start-fails", "they are starting")
 		time.Sleep(time.Minute)
 		d := diagnosesByID(c.status())["patroni-start-fails"]
-		require.Contains(t, strings.Join(d.Evidence, "\n"), "INFO: waiting on etcd")
+		require.Contains(t, strings.Join(advice.NoteStrings(d.Evidence), "\n"), "INFO: waiting on etcd")
 	})
 }
 

@@ -119,7 +119,7 @@ func TestOtherNamespaceIsNamed(t *testing.T) {
 		const difference, key = "has the namespace /db/", "/db/pg-test/members/pg-test-2"
 		m := c.World.Machines[fake.PgHosts[1]]
 		m.Replace(config.PatroniPath, "namespace: /pg/", "namespace: /db/")
-		require.Contains(t, c.diagnosis("patroni-inconsistent", m.Name).Evidence[0], difference)
+		require.Contains(t, advice.NoteStrings(c.diagnosis("patroni-inconsistent", m.Name).Evidence)[0], difference)
 
 		m.Patroni.Elsewhere = true
 		c.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte("{}")}

@@ -54,7 +54,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 		}
 		d := diagnosesByID(v)[health.QuorumLost]
 		require.Equal(g.T, "The cause is not known.", d.Cause)
-		require.Empty(g.T, d.Evidence)
+		require.Empty(g.T, advice.NoteStrings(d.Evidence))
 
 		for problem, cause := range map[string]string{
 			"connection refused":        "The cause is not known: a connection to a peer port is refused.",
@@ -65,7 +65,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 			v.HostOrZero(fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem
 			d = diagnosesByID(v)[health.QuorumLost]
 			require.Equal(g.T, cause, d.Cause)
-			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, d.Evidence)
+			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, advice.NoteStrings(d.Evidence))
 		}
 
 		dials := v.HostOrZero(fake.Hosts[0]).Facts.Dials

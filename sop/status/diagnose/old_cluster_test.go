@@ -108,7 +108,7 @@ func TestServingOldMemberWhoseClusterIDCannotBeRead(t *testing.T) {
 		remove := procedure.RemoveMember{Host: hidden.Name, Stamp: fake.StampNow()}
 		pl, _, err := c.Plain().Runner.Explain(c.T.Context(), remove)
 		require.NoError(c.T, err)
-		require.Contains(c.T, fmt.Sprint(pl.Warnings), "belongs to a cluster whose ID cannot be read")
+		require.Contains(c.T, fmt.Sprint(pl.WarningTexts()), "belongs to a cluster whose ID cannot be read")
 		c.Refusal(c.Operator(), remove, "own-data")
 	})
 }

@@ -108,7 +108,7 @@ func TestHealthSlowIsNotUnreachable(t *testing.T) {
 		v := examine(6 * time.Second)
 		require.Equal(g.T, slow, dueIDs(v))
 		require.True(g.T, report.ReportOf(v).Quorum)
-		require.Contains(g.T, strings.Join(report.ReportOf(v).Unknown, "\n"), "/metrics could not be read")
+		require.Contains(g.T, strings.Join(advice.NoteStrings(report.ReportOf(v).Unknown), "\n"), "/metrics could not be read")
 
 		v = examine(time.Hour)
 		require.Equal(g.T, append([]string{"quorum-lost"}, slow...), dueIDs(v))

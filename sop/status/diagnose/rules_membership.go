@@ -43,7 +43,7 @@ func membershipRules() []Rule {
 func namingMigration(detect func(view.View) []advice.Finding) func(view.View) []advice.Finding {
 	return func(v view.View) []advice.Finding {
 		all, run := detect(v), v.Admin.UnfinishedRun
-		call := advice.ParseCall(strings.Fields(run.Procedure))
+		call := advice.ParseStored(run.Procedure)
 		if !call.Calls(advice.TargetMigrate) {
 			return all
 		}

@@ -27,7 +27,7 @@ func TestSettingsThatCannotBeFollowedAreReported(t *testing.T) {
 			op := g.Operator()
 			op.Runner.Waive = []string{"spare"}
 			result, _ := op.Do(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}) // only its plan matters
-			warnings := strings.Join(result.Plan.Warnings, "\n")
+			warnings := strings.Join(result.Plan.WarningTexts(), "\n")
 			if row.inStatus == "" {
 				require.NotContains(t, unchecked+warnings, "has the setting")
 				return

@@ -24,7 +24,7 @@ type Diagnosis struct {
 	CauseUnknown bool `json:"cause_unknown,omitempty"`
 	// Evidence is what else was seen: failed connections, errors in etcd's log, and differences
 	// between a member's data, its configuration, the member list and the inventory.
-	Evidence []string `json:"evidence,omitempty"`
+	Evidence []advice.Note `json:"evidence,omitempty"`
 	// Manual is what a person has to do or decide, if anything. The Remedy goes on from there.
 	// Commands that do something else are among the Choices. A command in it is on an indented line of its own.
 	Manual string `json:"manual,omitempty"`
@@ -78,7 +78,7 @@ func DiagnosisOf(d diagnose.Diagnosed, v view.View, caller advice.Caller) Diagno
 		Message:      f.Message,
 		Cause:        f.Cause.Text,
 		CauseUnknown: f.Cause.IsUnknown,
-		Evidence:     advice.NoteStrings(f.Evidence),
+		Evidence:     f.Evidence,
 		Manual:       f.Instructions().Lines(func(c advice.Command) string { return plan.FormatCommand(caller, v, c) }),
 		Loses:        f.Remedy().Loses,
 		Remedy:       plan.FormatCommands(caller, v, f.Commands()),

@@ -21,7 +21,6 @@ type entry struct {
 	hasOwnRemedy bool
 
 	parts            []advice.Note // see advice.Finding
-	evidence         []advice.Note // those behind Evidence
 	postgresClusters []string
 }
 
@@ -64,7 +63,6 @@ func entriesOf(found []diagnose.Diagnosed, v view.View, caller advice.Caller) (a
 			hasOwnRemedy: len(d.Commands()) > 0 && d.Condition() == "",
 
 			parts:            d.Parts,
-			evidence:         d.EvidenceBesideMessage(),
 			postgresClusters: d.PostgresClusters,
 		})
 	}

@@ -68,8 +68,8 @@ func TestRawErrorsAreForVerbose(t *testing.T) {
 	raw := fake.RefusedRPC
 	r := report.Report{
 		Members:   []report.MemberStatus{{Host: "db1", Role: "dead", Problem: "a: " + raw}},
-		Unknown:   []string{"b: " + raw},
-		Diagnoses: []report.Diagnosis{{Message: "c: " + raw, Evidence: []string{"d: " + raw}, Manual: "e: " + raw}},
+		Unknown:   advice.NewNotes("b: " + raw),
+		Diagnoses: []report.Diagnosis{{Message: "c: " + raw, Evidence: advice.NewNotes("d: " + raw), Manual: "e: " + raw}},
 	}
 	flat := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	require.NotContains(t, flat(r.Format("", false)), "rpc error")

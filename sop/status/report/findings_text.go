@@ -125,7 +125,7 @@ func (w *findingWriter) causeAndEvidence(f *finding, indent string) {
 	}
 	var evidence []advice.Note
 	for _, d := range f.subjects {
-		for _, seen := range advice.NotesBehind(d.Evidence, d.evidence) {
+		for _, seen := range d.Evidence {
 			seen.Details, _ = w.once(f.id(), seen.Details)
 			evidence = append(evidence, seen)
 		}

@@ -28,7 +28,7 @@ type Report struct {
 	// Postgres are the PostgreSQL clusters that use this cluster, or may do so.
 	Postgres []PostgresStatus `json:"postgres,omitempty"`
 	// PostgresImpact says what an outage of etcd means for them, and what not to touch.
-	PostgresImpact []string `json:"postgres_impact,omitempty"`
+	PostgresImpact []advice.Note `json:"postgres_impact,omitempty"`
 	// Copies are listed if they disagree, or if the cluster has to be rebuilt from one.
 	Copies []CopyStatus `json:"copies,omitempty"`
 	// Findings are the raw results of the checks: drift between inventory, cluster
@@ -37,12 +37,11 @@ type Report struct {
 	// Warnings are what is probably a mistake in the inventory, but blocks nothing.
 	Warnings []string `json:"warnings,omitempty"`
 	// Unknown lists what could not be checked, for example for lack of permission.
-	Unknown []string `json:"unknown,omitempty"`
+	Unknown []advice.Note `json:"unknown,omitempty"`
 	// Diagnoses are the known failures that were found, in the order in which to repair them.
 	Diagnoses []Diagnosis `json:"diagnoses"`
 
-	unknown  []advice.Note // those behind Unknown
-	needRoot []string      // the part of Unknown that root could check
+	needRoot []advice.Note // the part of Unknown that root could check
 	asRoot   string        // the command that checks it; empty if this was that command
 
 	hasHiddenClients bool // needRoot includes clients
@@ -50,7 +49,6 @@ type Report struct {
 	isLockedOut      bool // the members may serve others, but cannot be asked from the admin host
 	loginLacksQuorum bool // a member reports only that it has no leader
 
-	notes []advice.Note // those behind PostgresImpact
 	// uninspected are the PostgreSQL clusters of the inventory that Postgres lacks. They have only a name and hosts.
 	uninspected []PostgresStatus
 
@@ -87,13 +85,11 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	s.loginLacksQuorum = slices.ContainsFunc(v.MemberStates(), view.MemberState.ReportsOnlyNoLeader)
 	s.Postgres = postgresStatuses(v)
 	s.uninspected = otherClusters(v, s.Postgres)
-	s.notes = postgresImpact(v, s.Postgres)
-	s.PostgresImpact = advice.NoteStrings(s.notes)
+	s.PostgresImpact = postgresImpact(v, s.Postgres)
 	unchecked := diagnose.UncheckedIn(v)
-	s.needRoot = advice.NoteStrings(plan.WriteNotes(v, unchecked.NeedRoot...))
+	s.needRoot = plan.WriteNotes(v, unchecked.NeedRoot...)
 	s.hasHiddenClients = unchecked.HiddenClients
-	s.unknown = plan.WriteNotes(v, slices.Concat(unchecked.NeedRoot, unchecked.Others)...)
-	s.Unknown = advice.NoteStrings(s.unknown)
+	s.Unknown = plan.WriteNotes(v, slices.Concat(unchecked.NeedRoot, unchecked.Others)...)
 	if !caller.Sudo {
 		s.asRoot = plan.FormatCommand(caller, v, advice.StatusAsRoot())
 	}

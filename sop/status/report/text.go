@@ -30,7 +30,7 @@ func (s Report) format(place string, listsAll, rawErrors bool) string {
 		alike = s.findAlikeClusters(s.currentEntries())
 	}
 	overview := statusLine("", head)
-	for _, n := range alike.shownNotes(advice.NotesBehind(s.PostgresImpact, s.notes)) {
+	for _, n := range alike.shownNotes(s.PostgresImpact) {
 		overview += statusLine("", n.String())
 	}
 	w := &findingWriter{
@@ -66,22 +66,24 @@ func (s Report) snapshotText() string {
 // notesText lists what needs no action.
 func (s Report) notesText(w *findingWriter, verbose bool, alike alikeClusters) string {
 	var b strings.Builder
-	list := func(mark string, texts []string) {
-		for _, note := range advice.NoteTexts(advice.NotesBehind(texts, s.unknown)) {
+	list := func(mark string, notes []advice.Note) {
+		for _, note := range advice.NoteTexts(notes) {
 			b.WriteString(statusLine(mark, w.clean(note)))
 		}
 	}
 	if s.Diagnoses == nil { // a Report that was stored by an older version
-		list("! ", s.Findings)
+		list("! ", advice.NewNotes(s.Findings...))
 	}
 	b.WriteString(w.format(group(slices.DeleteFunc(alike.shownEntries(s.currentEntries()), entry.NeedsAction))))
-	list("- ", s.Warnings)
+	list("- ", advice.NewNotes(s.Warnings...))
 	unknown := s.Unknown
 	if !verbose && len(s.needRoot) > 0 {
-		unknown = slices.DeleteFunc(slices.Clone(unknown), func(u string) bool { return slices.Contains(s.needRoot, u) })
-		unknown = append(unknown, "files that only root can read were not checked; -verbose lists them")
+		unknown = slices.DeleteFunc(slices.Clone(unknown), func(n advice.Note) bool {
+			return slices.ContainsFunc(s.needRoot, n.HasTextOf)
+		})
+		unknown = append(unknown, advice.NewNote("files that only root can read were not checked; -verbose lists them"))
 		if s.hasHiddenClients {
-			unknown = append(unknown, "the certificates and logins of clients were not checked, because that needs root")
+			unknown = append(unknown, advice.NewNote("the certificates and logins of clients were not checked, because that needs root"))
 		}
 	}
 	list("? ", unknown)

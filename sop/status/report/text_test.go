@@ -25,7 +25,7 @@ func TestStatusFits80Columns(t *testing.T) {
 				{Host: host, ID: "fd422379fda50e48", Name: "etcd-2", Role: "dead", Unit: "unreachable", Problem: fake.RefusedRPC},
 			},
 			Snapshot: &view.Saved{Path: "/home/dba/pigsty/.etcdrill/snapshots/20261123T184900Z.db"},
-			Warnings: []string{long}, Unknown: []string{long},
+			Warnings: []string{long}, Unknown: advice.NewNotes(long),
 			Diagnoses: []report.Diagnosis{{ID: "member-down", Message: long, Cause: long, Remedy: []string{"etcdrill startMember " + long}}},
 		}.Text()
 		for line := range strings.SplitSeq(text, "\n") {
@@ -68,7 +68,7 @@ func TestStatusEndsWithWhatNeedsAction(t *testing.T) {
 	require.Contains(t, report.Report{}.Text(), "Nothing needs action.")
 	pending := report.Report{Diagnoses: []report.Diagnosis{{ID: "restart-pending", Severity: "info"}}}
 	require.Contains(t, pending.Text(), "a change is not finished: restart-pending")
-	require.Contains(t, report.Report{Unknown: []string{"the WAL"}}.Text(), "Nothing that was checked needs action.")
+	require.Contains(t, report.Report{Unknown: advice.NewNotes("the WAL")}.Text(), "Nothing that was checked needs action.")
 
 	r.Diagnoses[0].Host = "" // no label could say whose write it is
 	r.Diagnoses[0].Loses = "a write"

@@ -145,7 +145,7 @@ func TestConsentNamesTheLastCopy(t *testing.T) {
 		g.StopEtcd(fake.Hosts[2])
 		require.Nil(g.T, g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}).Plan.Consent, "a dead member of a healthy cluster")
 		g.StopEtcd(fake.Hosts[0], fake.Hosts[1])
-		require.Contains(g.T, strings.Join(g.Must(procedure.PurgeCluster{Since: time.Now()}).Plan.Consent.Shown, "\n"), "LAST COPY")
+		require.Contains(g.T, strings.Join(g.Must(procedure.PurgeCluster{Since: time.Now()}).Plan.Consent.Lines(), "\n"), "LAST COPY")
 	})
 }
 
@@ -175,7 +175,7 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 					g.Refusal(op, p, safeguard.Consent)
 					plan, _, err := op.Runner.Explain(context.Background(), p)
 					require.NoError(g.T, err)
-					require.Contains(g.T, strings.Join(plan.Consent.Shown, "\n"), "LAST COPY: this loses 1 write that the cluster lacks, in the database on "+only, p)
+					require.Contains(g.T, strings.Join(plan.Consent.Lines(), "\n"), "LAST COPY: this loses 1 write that the cluster lacks, in the database on "+only, p)
 				}
 				if name == "damaged WAL" {
 					require.Contains(g.T, fake.Due(g.Examine())[0].Remedy().Loses, "stopMember "+only+"\n\n  etcdrill snapshot FILE -from="+only+":"+view.BackendPath(s.dataDir))

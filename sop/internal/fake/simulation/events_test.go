@@ -134,7 +134,7 @@ func (s *simulation) procedure(e incident.Event) {
 	case incident.Snapshot:
 		args[1] = filepath.Join(s.Dir, fake.StampNow()+".db")
 	}
-	switch err := s.run(advice.ParseCall(args), e.Kill); {
+	switch err := s.run(advice.ParseStored(strings.Join(args, " ")), e.Kill); {
 	case err != nil:
 	case e.Kind == incident.Snapshot:
 		s.backup = args[1]

@@ -265,7 +265,7 @@ func (s *simulation) judgeLoss(before holdings, p plan.Procedure, pl plan.Plan, 
 		s.announce(before, warned)
 	}
 	unasked := before.on(func(h string) bool {
-		return !slices.ContainsFunc(asked, func(c plan.Consent) bool { return strings.Contains(strings.Join(c.Shown, " "), h) })
+		return !slices.ContainsFunc(asked, func(c plan.Consent) bool { return strings.Contains(strings.Join(c.Lines(), " "), h) })
 	})
 	if lost := unasked &^ s.keysOn(anywhere) &^ s.givenUp &^ s.rescued; lost != 0 {
 		s.violates(keepsWrites, "after %s no member has the keys %b", p, lost)

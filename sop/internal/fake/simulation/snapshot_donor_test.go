@@ -142,9 +142,9 @@ func TestSurvivorWithAShorterLogNeedsAWaiver(t *testing.T) {
 
 		g.Waive = append(g.Waive, fake.LostHosts(fake.Hosts[0])...)
 		res := g.Must(g.Survivors(time.Now()))
-		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "it is not used (waived), and writes that only it has are lost")
+		require.Contains(t, strings.Join(res.Plan.WarningTexts(), "\n"), "it is not used (waived), and writes that only it has are lost")
 		require.True(t, savedFrom(g, fake.Hosts[2]).Behind)
-		require.NotContains(t, g.Must(g.Restore(time.Now())).Plan.Warnings[0], "no data is lost")
+		require.NotContains(t, g.Must(g.Restore(time.Now())).Plan.WarningTexts()[0], "no data is lost")
 	})
 }
 

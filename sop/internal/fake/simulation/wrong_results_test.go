@@ -69,9 +69,9 @@ func TestOracleAllowsOnlyTheAnnouncedLoss(t *testing.T) {
 			var warned plan.Plan
 			plan.Warn(&warned, view.View{}, advice.NoteOn(h, "this loses writes").As(advice.Loss))
 			require.Equal(s.T, h == only, allows(warned), h)
-			require.Equal(s.T, h == only, allows(plan.Plan{}, plan.Consent{Shown: []string{"the data on " + h}}), h)
+			require.Equal(s.T, h == only, allows(plan.Plan{}, plan.Consent{Shown: advice.NewNotes("the data on " + h)}), h)
 		}
-		require.False(s.T, allows(plan.Plan{Warnings: []string{"this loses writes on " + only}}))
+		require.False(s.T, allows(plan.Plan{Warnings: advice.NewNotes("this loses writes on " + only)}))
 
 		s.announceChoice(advice.Choice{Keeps: "the running cluster"})
 		require.Equal(s.T, keySet(1<<(s.written-1)), s.givenUp)
