@@ -12,7 +12,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// The types with which a procedure is declared as a command, for Register of package cmd/cli.
+type (
+	Target          = target.Custom
+	TargetCall      = target.Call
+	TargetOption    = target.Option
+	TargetSafeguard = target.OwnSafeguard
 )
 
 // The types with which a procedure is written and run.

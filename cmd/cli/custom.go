@@ -9,10 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // programWord begins any command line of etcdrill in a program with custom targets: "mage etcdrill status".
@@ -52,7 +53,7 @@ func Register(targets ...sop.Target) {
 	Main()
 }
 
-func waitsForRegister() bool { return os.Getenv(targetinfo.EnvRegisters) == "true" }
+func waitsForRegister() bool { return os.Getenv(target.EnvRegisters) == "true" }
 
 // customCommand is how advice names a program with custom targets.
 func customCommand() string { return mageCommand() + " " + programWord }
@@ -66,8 +67,8 @@ func customLine(args []string) (line []string, isOurs bool) {
 	if strings.EqualFold(args[i], programWord) {
 		return slices.Concat(args[:i], args[i+1:]), true
 	}
-	isCalled := func(c targetinfo.Custom) bool { return strings.EqualFold(c.Name, args[i]) }
-	return args, slices.ContainsFunc(targetinfo.Registered(), isCalled)
+	isCalled := func(c target.Custom) bool { return strings.EqualFold(c.Name, args[i]) }
+	return args, slices.ContainsFunc(target.Registered(), isCalled)
 }
 
 // firstTarget returns the index of the first word after the options of a compiled magefile.
@@ -86,17 +87,17 @@ func firstTarget(args []string) int {
 // checkOptionsPassed refuses a call of a custom target from a Mage function, if the user has typed an option
 // for it that the call lacks. Mage would run "build patchHost HOST -plan" for real, and complain of -plan afterwards.
 func checkOptionsPassed(c command.Call, typed []string) error {
-	if _, isCustom := targetinfo.CustomNamed(c.Target); !isCustom {
+	if _, isCustom := target.CustomNamed(c.Target); !isCustom {
 		return nil
 	}
-	t, _ := command.Find(c.Target, command.Targets()) // it is registered
+	t, _ := command.Find(c.Target, target.All()) // it is registered
 	followsName := false
 	for _, word := range typed[firstTarget(typed):] {
 		if !strings.HasPrefix(word, "-") {
 			followsName = followsName || strings.EqualFold(word, t.Name)
 			continue
 		}
-		if f, isKnown := t.Flag(word); (isKnown || followsName) && !c.Has(f.Name) {
+		if f, isKnown := command.FindFlag(t, word); (isKnown || followsName) && !c.Has(f.Name) {
 			option, _, _ := strings.Cut(word, "=")
 			return fmt.Errorf("%s was not run, because Mage does not pass %s to it: "+
 				"write %[1]s as the first and only target", t.Name, option)
@@ -106,48 +107,23 @@ func checkOptionsPassed(c command.Call, typed []string) error {
 }
 
 func register(targets []sop.Target) error {
-	if len(targetinfo.Registered()) > 0 {
+	if len(target.Registered()) > 0 {
 		return errors.New("cli.Register was called twice: pass all targets to one call")
 	}
-	taken := append(command.Targets(), command.Target{Name: programWord}, command.Target{Name: "script"})
-	var all []targetinfo.Custom
-	for _, t := range targets {
-		c := customOf(t)
+	taken := append(target.All(), target.Target{Name: programWord}, target.Target{Name: "script"})
+	var all []target.Custom
+	for _, c := range targets {
 		if err := cmp.Or(checkDeclaration(c, taken), checkOptions(c), checkSafeguards(c, all)); err != nil {
-			return fmt.Errorf("register target %q: %w", t.Name, err)
+			return fmt.Errorf("register target %q: %w", c.Name, err)
+		}
+		if c.Runbook == nil {
+			c.Build = customBuilder(c).build
 		}
 		all = append(all, c)
-		taken = append(taken, command.Target{Name: t.Name})
+		taken = append(taken, target.Target{Name: c.Name})
 	}
-	targetinfo.Register(all)
+	target.Register(all)
 	return nil
-}
-
-func customOf(t sop.Target) targetinfo.Custom {
-	c := targetinfo.Custom{
-		Name:          t.Name,
-		Summary:       t.Summary,
-		Args:          t.Args,
-		ArgHelp:       t.ArgHelp,
-		LeavesStopped: t.LeavesStopped,
-		Runbook:       *targetinfo.RunbookOf(&t),
-	}
-	for _, id := range t.Steps {
-		c.Steps = append(c.Steps, string(id))
-	}
-	for _, o := range t.Options {
-		c.Options = append(c.Options, targetinfo.Option(o))
-	}
-	for _, s := range t.Safeguards {
-		c.Safeguards = append(c.Safeguards, targetinfo.Safeguard(s))
-	}
-	switch {
-	case c.Runbook != nil:
-		c.Build = c.Runbook.Build
-	case t.Build != nil:
-		c.Build = customBuilder(t).build
-	}
-	return c
 }
 
 var (
@@ -156,7 +132,7 @@ var (
 	stepID       = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 )
 
-func checkDeclaration(c targetinfo.Custom, taken []command.Target) error {
+func checkDeclaration(c target.Custom, taken []target.Target) error {
 	if other, err := command.Find(c.Name, taken); err == nil {
 		return fmt.Errorf("the name is taken by %s: choose one that differs in more than case and punctuation",
 			other.Name)
@@ -181,15 +157,15 @@ func checkDeclaration(c targetinfo.Custom, taken []command.Target) error {
 		}
 	}
 	for _, id := range c.Steps {
-		if !stepID.MatchString(id) {
+		if !stepID.MatchString(string(id)) {
 			return fmt.Errorf("step ID %q is invalid: write lower-case words with hyphens, such as hand-over", id)
 		}
 	}
 	return nil
 }
 
-func checkOptions(c targetinfo.Custom) error {
-	everyProcedure, _ := command.Find("removeMember", command.Targets()) // it has the options of a custom target
+func checkOptions(c target.Custom) error {
+	everyProcedure, _ := command.Find("removeMember", target.All()) // it has the options of a custom target
 	taken := []string{"help"}
 	if c.Runbook != nil {
 		taken = append(taken, "resume", "soak")
@@ -210,16 +186,16 @@ func checkOptions(c targetinfo.Custom) error {
 }
 
 // checkSafeguards lets targets share a safeguard, if they agree on whether it can be waived.
-func checkSafeguards(c targetinfo.Custom, others []targetinfo.Custom) error {
+func checkSafeguards(c target.Custom, others []target.Custom) error {
 	for _, s := range c.Safeguards {
-		isBuiltIn := slices.ContainsFunc(command.Safeguards(), func(b command.Safeguard) bool { return b.Name == s.Name })
+		isBuiltIn := safeguard.Named(s.Name).Name != ""
 		switch {
 		case !stepID.MatchString(s.Name):
 			return fmt.Errorf("safeguard name %q is invalid: write lower-case words with hyphens, such as not-primary", s.Name)
 		case isBuiltIn:
 			return fmt.Errorf("%s is a built-in safeguard: choose another name", s.Name)
 		}
-		contradicts := func(o targetinfo.Safeguard) bool { return o.Name == s.Name && (o.Risk == "") != (s.Risk == "") }
+		contradicts := func(o target.OwnSafeguard) bool { return o.Name == s.Name && (o.Risk == "") != (s.Risk == "") }
 		for _, other := range others {
 			if slices.ContainsFunc(other.Safeguards, contradicts) {
 				return fmt.Errorf("safeguard %s has a Risk in only one of this target and %s: "+

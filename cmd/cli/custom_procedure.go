@@ -9,23 +9,24 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A customBuilder makes the procedures of a custom target.
 type customBuilder sop.Target
 
-func (t customBuilder) build(call targetinfo.Call) (fmt.Stringer, error) {
+func (t customBuilder) build(call target.Call) (plan.Procedure, error) {
 	title := call.Title
-	if len(call.Args) != len(t.Args) { // no parser has checked a Plan.GiveUp
+	if len(call.Args) != len(t.Args) { // no parser has checked a call in a journal
 		return nil, exitf(output.ExitUsage, "%s: it needs the arguments %v", title, t.Args)
 	}
 	defer locatePanic(title, "Build")
-	p, err := t.Build(sop.TargetCall{Args: slices.Clone(call.Args), Options: call.Options, Began: call.Began})
+	call.Args = slices.Clone(call.Args)
+	p, err := t.Build(call)
 	switch {
 	case errors.As(err, new(*plan.Refusal)):
 		return nil, err

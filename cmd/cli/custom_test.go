@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -25,7 +25,7 @@ func validTarget(name string) sop.Target {
 }
 
 func mustRegister(t *testing.T, targets ...sop.Target) {
-	t.Cleanup(func() { targetinfo.Register(nil) })
+	t.Cleanup(func() { target.Register(nil) })
 	require.NoError(t, register(targets))
 }
 
@@ -73,7 +73,7 @@ func TestCustomCommandLines(t *testing.T) {
 	} {
 		require.Equal(t, isRefused, checkOptionsPassed(call, strings.Fields(typed)) != nil, typed)
 	}
-	require.ErrorContains(t, command.Check([]string{"backup"}, command.Targets()), "HOST is missing")
+	require.ErrorContains(t, command.Check([]string{"backup"}, target.All()), "HOST is missing")
 }
 
 type planFunc func() plan.Plan
@@ -83,7 +83,7 @@ func (f planFunc) Plan(view.View) (plan.Plan, error) { return f(), nil }
 
 func TestMistakesInCustomCode(t *testing.T) {
 	build := func(f func(sop.TargetCall) (plan.Procedure, error)) error {
-		_, err := customBuilder{Build: f}.build(targetinfo.Call{Title: "drain"})
+		_, err := customBuilder{Build: f}.build(target.Call{Title: "drain"})
 		return err
 	}
 	for status, err := range map[int]error{

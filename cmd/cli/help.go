@@ -8,12 +8,13 @@ import (
 	"github.com/etcdrill/etcdrill/cmd/internal/manual"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func (p Program) help(_ context.Context, c command.Call) (err error) {
-	text := manual.Overview(command.Targets(), p.called())
+	text := manual.Overview(target.All(), p.called())
 	if c.Has("topic") {
-		if text, err = manual.Topic(c.Text("topic"), command.Targets(), p.called()); err != nil {
+		if text, err = manual.Topic(c.Text("topic"), target.All(), p.called()); err != nil {
 			return exit(output.ExitUsage, err)
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/moment/hook"
 	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // hooks let the scenario harness stop, kill and sabotage a run. The zero value does nothing.
@@ -22,7 +22,7 @@ type hooks struct {
 	mutant    runner.Mutant
 
 	isRehearsal       bool            // the lab is the twin of a runbook
-	productionAnswers map[string]bool // see targetinfo.TwinData
+	productionAnswers map[string]bool // see target.TwinData
 }
 
 // openHooks reads the test hooks from the environment. Outside a lab they are ignored
@@ -37,8 +37,8 @@ func (s *session) openHooks() (h hooks, err error) {
 		return value
 	}
 	h.daysAhead, _ = strconv.Atoi(get("ETCDRILL_DAYS_AHEAD")) // none is 0
-	h.isRehearsal = get(targetinfo.EnvRehearsal) != ""
-	_ = json.Unmarshal([]byte(get(targetinfo.EnvRehearsal)), &h.productionAnswers) // without them, the twin's keys decide
+	h.isRehearsal = get(target.EnvRehearsal) != ""
+	_ = json.Unmarshal([]byte(get(target.EnvRehearsal)), &h.productionAnswers) // without them, the twin's keys decide
 	// The number of the kill point to die at, and a file that gets a line for each point.
 	if h.point, err = hook.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
 		return h, err

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // In a magefile that imports cmd/targets, the command line and the process belong to the user.
@@ -39,7 +39,7 @@ func startedByEtcdrill() bool {
 
 // childEnvironment makes a child process of this binary run as etcdrill. called is how its advice names the program.
 func childEnvironment(called string) []string {
-	return append(os.Environ(), envCalled+"="+called, targetinfo.EnvRegisters+"="+targetinfo.Registers())
+	return append(os.Environ(), envCalled+"="+called, target.EnvRegisters+"="+target.Registers())
 }
 
 // MageImported is Mage for package targets.
@@ -77,7 +77,7 @@ func mageCommand() string {
 // call, so that "createCluster -clean false" is refused before it runs. It returns how advice
 // names the program, with the namespace that the targets were imported into.
 func checkTyped(c command.Call, args []string) (called string, err error) {
-	targets := command.Targets()
+	targets := target.All()
 	t, _ := command.Find(c.Target, targets) // Bind has found it
 	called = "etcdrill"
 	for i, word := range args {
@@ -88,7 +88,7 @@ func checkTyped(c command.Call, args []string) (called string, err error) {
 			line = slices.Concat([]string{t.Name}, args[i+1:])
 		case i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && strings.HasPrefix(word, "-"):
 			// Under an alias the target's name is not there, but its last flag is.
-			if f, ok := t.Flag(word); ok && f.Type == "bool" && c.Has(f.Name) {
+			if f, ok := command.FindFlag(t, word); ok && f.Type == "bool" && c.Has(f.Name) {
 				line = slices.Concat([]string{t.Name}, c.Args, args[i:])
 			}
 		}
@@ -103,14 +103,14 @@ func checkTyped(c command.Call, args []string) (called string, err error) {
 
 // runChild runs a command line in a child process. called is how advice names the program.
 func runChild(ctx context.Context, called string, words []string) error {
-	request, err := command.Read(words, command.Targets())
+	request, err := command.Read(words, target.All())
 	if err != nil {
 		return exit(output.ExitUsage, err)
 	}
 	if err := checkOptionsPassed(request.Calls[0], os.Args[1:]); err != nil {
 		return exit(output.ExitUsage, err)
 	}
-	if len(targetinfo.Registered()) > 0 {
+	if len(target.Registered()) > 0 {
 		called = customCommand()
 	}
 	self, err := os.Executable()

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Main is the whole etcdrill program. It runs the command line of this process and exits.
@@ -39,7 +40,7 @@ func Init() { start() }
 // start is Init, and returns what the command line asks for.
 func start() command.Request {
 	runHelper()
-	targets := command.Targets()
+	targets := target.All()
 	if asked, err := manual.Complete(os.Stdout, os.Args[1:], targets); asked {
 		os.Exit(ExitStatus(err))
 	}

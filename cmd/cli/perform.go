@@ -16,12 +16,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // perform runs a procedure, shows its plan, or rehearses it.
 func (p Program) perform(ctx context.Context, c command.Call) error {
-	if check := infoOf(c).Check; check != nil {
+	if check := target.Named(c.Target).Check; check != nil {
 		if err := check(c); err != nil {
 			return exitf(output.ExitUsage, "%s: %w", c.Target, err)
 		}

@@ -5,34 +5,24 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/target/builder"
 )
 
-// infoOf returns the help, the flag check and the access of a call's target. It is empty for an unknown target.
-func infoOf(c command.Call) targetinfo.Info {
-	for _, t := range command.Targets() {
-		if t.Name == c.Target {
-			return targetinfo.Of(t)
-		}
-	}
-	return targetinfo.Info{}
-}
-
 // accessOf returns what a real run of a procedure needs on the hosts.
 func accessOf(c command.Call) access {
-	declared := infoOf(c).Access
+	declared := target.Named(c.Target).Access
 	if declared == nil {
 		return access{}
 	}
 	switch declared(c) {
-	case targetinfo.AddsHosts:
+	case target.AddsHosts:
 		return access{newHosts: strings.Split(c.Args[len(c.Args)-1], ",")}
-	case targetinfo.ReadsHosts:
+	case target.ReadsHosts:
 		return readHosts()
-	case targetinfo.ReadsData:
+	case target.ReadsData:
 		return access{root: true}
 	}
 	return access{}

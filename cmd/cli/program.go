@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // The environment variables that are read, apart from the test hooks.
@@ -58,7 +59,7 @@ func Mage(ctx context.Context, target string, params ...any) error {
 // Run carries out one call. ExitStatus gives the exit status for its error.
 func (p Program) Run(ctx context.Context, c command.Call) error {
 	ctx = container.WithEngine(ctx, os.Getenv(envDocker))
-	isProcedure := infoOf(c).IsProcedure
+	isProcedure := target.Named(c.Target).IsProcedure()
 	if isProcedure {
 		p.Stderr = screen.Open(p.Stderr) // all that is printed during a run must pass the live list
 	}

@@ -17,13 +17,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // localInventory names a cluster on this machine's loopback addresses, on ports where
@@ -55,7 +55,7 @@ func programFor(t *testing.T, line string) *testProgram {
 	t.Setenv(envInventory, path)
 	t.Setenv(envCluster, "")
 	t.Setenv(envCalled, "etcdrill")
-	calls, err := command.Parse(strings.Fields(line), command.Targets())
+	calls, err := command.Parse(strings.Fields(line), target.All())
 	require.NoError(t, err)
 	p := &testProgram{call: calls[0]}
 	p.Program = Program{Args: strings.Fields("etcdrill " + line), Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr}
@@ -72,8 +72,8 @@ func (p *testProgram) session(t *testing.T) *session {
 
 func TestEveryTargetIsCarriedOut(t *testing.T) {
 	unused := maps.Clone(handlers)
-	for _, target := range command.Targets() {
-		isCarriedOut := handlers[target.Name] != nil || targetinfo.Of(target).IsProcedure
+	for _, target := range target.All() {
+		isCarriedOut := handlers[target.Name] != nil || target.IsProcedure()
 		require.True(t, isCarriedOut, "%s needs Build in its declaration, or a handler", target.Name)
 		delete(unused, target.Name)
 	}
@@ -84,7 +84,7 @@ func TestEveryTargetIsCarriedOut(t *testing.T) {
 // go unnoticed, and so would a flag that nothing reads.
 func TestFlagsThatAreReadAreThoseDeclared(t *testing.T) {
 	declared, read := map[string]bool{}, map[string]bool{}
-	for _, target := range command.Targets() {
+	for _, target := range target.All() {
 		for _, f := range target.Flags {
 			declared[f.Name] = true
 		}

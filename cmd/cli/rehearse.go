@@ -22,6 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -63,7 +64,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 		return infrastructure(err)
 	}
 	spec := rehearse.RehearseSpec{
-		Source: s.inv, Group: s.site.Group, Args: command.Line(s.Args[1:], command.Targets()), Faults: faults,
+		Source: s.inv, Group: s.site.Group, Args: command.Line(s.Args[1:], target.All()), Faults: faults,
 		Executable: lab.Executable, Root: lab.Root, Out: lab.Out, Seed: lab.Seed, Report: lab.Report,
 		Lab: lab.Lab, Machines: lab.Machines, Snapshot: snapshot, Revision: v.Revision(),
 		Prefix: s.prefix(), Verbose: s.call.Bool("verbose"),

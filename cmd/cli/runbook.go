@@ -4,17 +4,17 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // What the front end does only for a target from package sop/runbook.
 
-func runbookOf(p plan.Procedure) (targetinfo.RunningRunbook, bool) {
-	return plan.ProcedureAs[targetinfo.RunningRunbook](p)
+func runbookOf(p plan.Procedure) (target.RunningRunbook, bool) {
+	return plan.ProcedureAs[target.RunningRunbook](p)
 }
 
 // forgetResume keeps the advice after a run from repeating a -resume that has taken effect. With it, the
@@ -57,6 +57,6 @@ func readForTwin(ctx context.Context, p plan.Procedure, production *rehearse.Pro
 		return nil
 	}
 	data, err := book.ReadForTwin(ctx)
-	*targetinfo.TwinDataOf(production) = data
+	production.TwinData = data
 	return err
 }

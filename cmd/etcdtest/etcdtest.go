@@ -13,19 +13,19 @@ import (
 
 	"github.com/etcdrill/etcdrill/cmd/cli"
 	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // init takes over if a lab has started this binary.
 func init() {
 	embedded.Main(os.Args)
-	procedure := startedAsEtcdrill() && os.Getenv(targetinfo.EnvRegisters) != "true"
+	procedure := startedAsEtcdrill() && os.Getenv(target.EnvRegisters) != "true"
 	isTool := slices.Contains([]string{"etcdctl", "etcdutl", "etcdrill-tool"}, filepath.Base(os.Args[0]))
 	if procedure || isTool { // commands in a lab start those
 		cli.Main()

@@ -8,9 +8,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // maxSweepLabs does not grow with the CPUs, because the members of all labs sync to one disk.
@@ -62,7 +63,7 @@ func sweep(t testing.TB, command string, kills scenarios.Sweep, options []Option
 // withConsent confirms the deletions of a runbook, as a scenario file does.
 func withConsent(command string) string {
 	name, _, _ := strings.Cut(command, " ")
-	if target, _ := targetinfo.CustomNamed(name); target.Runbook != nil && !strings.Contains(command, " -confirm=") {
+	if target, _ := target.CustomNamed(name); target.Runbook != nil && !strings.Contains(command, " -confirm=") {
 		return command + " -confirm=CONSENT"
 	}
 	return command
@@ -71,12 +72,12 @@ func withConsent(command string) string {
 // undeclaredSteps returns the steps in which a custom target has acted, and which its declaration lacks.
 func undeclaredSteps(r scenarios.Result) (ids []string) {
 	name, _, _ := strings.Cut(r.Scenario.Procedure, " ")
-	target, isCustom := targetinfo.CustomNamed(name)
+	target, isCustom := target.CustomNamed(name)
 	if !isCustom || target.Runbook != nil { // a runbook declares nothing
 		return nil
 	}
 	for _, m := range r.Points {
-		if id := string(m.StepID); m.State == journal.Recorded && !slices.Contains(target.Steps, id) {
+		if id := string(m.StepID); m.State == journal.Recorded && !slices.Contains(target.Steps, plan.StepID(id)) {
 			ids = append(ids, id)
 		}
 	}

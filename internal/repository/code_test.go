@@ -201,7 +201,7 @@ func receiver(d *ast.FuncDecl) string {
 
 func TestNoPackageVariables(t *testing.T) {
 	excused := exceptions{
-		"internal/targetinfo/custom.go registered":  "a program's targets are set once, and are the same for all its labs",
+		"sop/target/registry.go registered":         "a program's targets are set once, and are the same for all its labs",
 		"scenarios/internal/suite/all.go fromFiles": "it is what the embedded files say, and callers get copies",
 		"internal/labcommand/doc.go Run":            "an init function sets it once, and it has no state",
 		"cmd/etcdtest/kill.go oneSweep":             "it limits the labs of the whole process",

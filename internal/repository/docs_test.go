@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Every link within the repository points to an existing file and, if it has an anchor, to an
@@ -67,10 +68,10 @@ func checkLinks(t *testing.T, root string, pages []string) {
 	}
 }
 
-// The manual's table of safeguards is generated from command.Safeguards.
+// The manual's table of safeguards is generated from target.Safeguards.
 func TestEverySafeguardIsDescribed(t *testing.T) {
 	var described []string
-	for _, s := range command.Safeguards() {
+	for _, s := range target.Safeguards() {
 		described = append(described, s.Name)
 	}
 	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/plan/safeguard/table.go")
@@ -137,7 +138,7 @@ func TestPagesGiveValidCommands(t *testing.T) {
 	for _, name := range Pages(t) {
 		for _, line := range call.FindAllStringSubmatch(codeBlocks(ReadFile(t, name)), -1) {
 			checked++
-			if err := command.Check(word.FindAllString(variable.ReplaceAllString(line[1], "1"), -1), command.Targets()); err != nil {
+			if err := command.Check(word.FindAllString(variable.ReplaceAllString(line[1], "1"), -1), target.All()); err != nil {
 				t.Errorf("%s: %s: %v", name, line[0], err)
 			}
 		}
@@ -148,7 +149,7 @@ func TestPagesGiveValidCommands(t *testing.T) {
 // A command in a sentence may have placeholders, or lack its arguments. So only its options are checked.
 func TestSentencesGiveValidOptions(t *testing.T) {
 	options := map[string][]string{}
-	for _, target := range command.Targets() {
+	for _, target := range target.All() {
 		for _, flag := range target.Flags {
 			options[target.Name] = append(options[target.Name], flag.Name)
 		}

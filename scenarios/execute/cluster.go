@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A Cluster is a running etcd cluster in a lab. It comes from StartCluster, or is passed
@@ -117,7 +118,7 @@ func (c *Cluster) run(ctx context.Context, words []string) (rig.Outcome, error) 
 	if args, err = ex.Fill(ctx, args); err != nil {
 		return rig.Outcome{}, err
 	}
-	request, err := command.Read(args, command.Targets())
+	request, err := command.Read(args, target.All())
 	if err != nil {
 		return rig.Outcome{}, err
 	}
@@ -162,7 +163,7 @@ func splitFaults(words []string) (args []string, strikes []scenario.Strike, err 
 	if len(words) == 0 {
 		return nil, nil, errors.New("no target was given")
 	}
-	t, err := command.Find(words[0], command.Targets())
+	t, err := command.Find(words[0], target.All())
 	switch {
 	case strings.Contains(words[0], " "):
 		return nil, nil, errors.New("pass the target and each argument as a separate string")

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -74,7 +74,7 @@ func (ex *Executor) consent(ctx context.Context, words []string) (string, error)
 	ex.Summary.Time = result.AddTime(ex.Summary.Time, took)
 	var plan plan.PlanRecord
 	err = json.Unmarshal([]byte(o.Stdout), &plan)
-	if custom, _ := targetinfo.CustomNamed(args[0]); custom.Runbook != nil && plan.Consent == "" {
+	if custom, _ := target.CustomNamed(args[0]); custom.Runbook != nil && plan.Consent == "" {
 		id, _ := ex.clusterID(ctx) // for a procedure that is not planned yet; without a cluster, the run is refused
 		return id, nil
 	}

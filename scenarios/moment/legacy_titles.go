@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // The first release named steps by their titles. This file keeps such names working.
@@ -17,7 +17,7 @@ import (
 func legacyIDs(title string) []plan.StepID {
 	if id := plan.StepID(title); id == plan.StepCompact {
 		return []plan.StepID{id, plan.StepCompactAgain} // both titles began with this word
-	} else if id.Known() || targetinfo.IsCustomStep(title) {
+	} else if id.Known() || target.IsCustomStep(id) {
 		return []plan.StepID{id}
 	}
 	return journal.StepIDsOfTitlePrefix(title)

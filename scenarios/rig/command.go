@@ -15,13 +15,13 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/moment/hook"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig/backend"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A Command is an etcdrill process on the rig's admin host.
@@ -169,8 +169,8 @@ func (r *Rig) environment(c Command) []string {
 		"INVENTORY": c.Inventory, "CLUSTER": r.Group,
 		"ETCDRILL_CALLED": "etcdrill",
 	}
-	if len(targetinfo.Registered()) > 0 {
-		env[targetinfo.EnvRegisters] = targetinfo.Registers()
+	if len(target.Registered()) > 0 {
+		env[target.EnvRegisters] = target.Registers()
 	}
 	maps.Copy(env, r.Backend.Surroundings())
 	maps.Copy(env, c.Env)

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/moment/hook"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A Procedure holds what the harness knows about one procedure. The records
@@ -96,7 +96,7 @@ func ProcedureOf(line string) Procedure {
 			return p
 		}
 	}
-	if c, isCustom := targetinfo.CustomNamed(name); isCustom {
+	if c, isCustom := target.CustomNamed(name); isCustom {
 		return customProcedure(c)
 	}
 	return Procedure{Name: name}

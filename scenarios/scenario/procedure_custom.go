@@ -6,18 +6,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // customProcedure derives the record of a target that a user's program has registered.
-func customProcedure(c targetinfo.Custom) Procedure {
+func customProcedure(c target.Custom) Procedure {
 	p := Procedure{Name: c.Name, IsCustom: true, Restarts: true, LeavesStopped: c.LeavesStopped}
-	for _, id := range c.Steps {
-		p.Steps = append(p.Steps, plan.StepID(id))
-	}
+	p.Steps = slices.Clone(c.Steps)
 	if c.Runbook != nil {
 		p.MayReadUsers = true
 		for _, called := range Procedures() {

@@ -11,15 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/scenarios/moment"
-	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func TestEveryProcedureHasARecord(t *testing.T) {
 	var targets, records []string
-	for _, target := range command.Targets() {
-		if slices.ContainsFunc(target.Flags, func(f command.Flag) bool { return f.Name == "plan" }) {
-			targets = append(targets, target.Name)
+	for _, declared := range target.All() {
+		if slices.ContainsFunc(declared.Flags, func(f target.Flag) bool { return f.Name == "plan" }) {
+			targets = append(targets, declared.Name)
 		}
 	}
 	for _, p := range Procedures() {

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // ErrScenario reports an invalid scenario, or an invalid pattern for scenarios.
@@ -84,10 +85,10 @@ func CommandWords(line string) []string {
 }
 
 // CheckCommand validates a scenario's command line with etcdrill's own parser.
-func CheckCommand(line string) error { return CheckCommandOf(line, command.Targets()) }
+func CheckCommand(line string) error { return CheckCommandOf(line, target.All()) }
 
 // CheckCommandOf is CheckCommand for a caller with many lines, because listing the targets takes time.
-func CheckCommandOf(line string, targets []command.Target) error {
+func CheckCommandOf(line string, targets []target.Target) error {
 	words := CommandWords(line)
 	if IsScript(words) {
 		return nil

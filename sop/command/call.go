@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A Call is one target with the values that it was given. The methods that read a
@@ -19,14 +21,14 @@ type Call struct {
 // then a pointer for each of its flags, nil for one that is absent. Flags after
 // Target.OriginalFlags may be left out.
 func Bind(name string, params ...any) (Call, error) {
-	t, err := Find(name, Targets())
+	t, err := Find(name, target.All())
 	if err != nil {
 		return Call{}, err
 	}
-	return t.bind(params)
+	return bindParams(t, params)
 }
 
-func (t Target) bind(params []any) (Call, error) {
+func bindParams(t target.Target, params []any) (Call, error) {
 	if want := len(t.Args) + len(t.Flags); len(params) > want || len(params) < len(t.Args)+len(t.OriginalFlags()) {
 		return Call{}, fmt.Errorf("%s takes %d parameters and was given %d: run go generate ./cmd/... to update the magefile", t.Name, want, len(params))
 	}
@@ -51,7 +53,7 @@ func (t Target) bind(params []any) (Call, error) {
 	return c, nil
 }
 
-func bind[T any](c Call, f Flag, value *T) {
+func bind[T any](c Call, f target.Flag, value *T) {
 	if value != nil {
 		c.Flags[f.Name] = fmt.Sprint(*value)
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,20 +10,26 @@ import (
 )
 
 func TestCallsOfEveryReleaseBind(t *testing.T) {
-	x := targetOf(target.Declaration{
-		Args:  []target.Arg{{Name: "HOST"}},
-		Flags: []target.Flag{{Name: "newest", Added: 4}, {Name: "newer", Added: 3}, {Name: "old"}},
-	})
-	params := []any{"h", new("a"), new("b"), new("c"), new("d")}
-	for n, want := range map[int]map[string]string{
-		1: nil,
-		2: {"old": "a"},
-		3: {"old": "a", "newer": "b"},
-		4: {"old": "a", "newer": "b", "newest": "c"},
-		5: nil,
-	} {
-		c, err := x.bind(params[:n])
-		require.Equal(t, want == nil, err != nil, "%d parameters: %v", n, err)
-		require.Equal(t, want, c.Flags)
+	x := target.Named("removeMember")
+	original := len(x.Args) + len(x.OriginalFlags())
+	require.Greater(t, len(x.Flags), len(x.OriginalFlags()))
+	params := []any{"h"}
+	for i, f := range x.Flags {
+		require.Equal(t, i < len(x.OriginalFlags()), slices.ContainsFunc(x.OriginalFlags(), func(o target.Flag) bool { return o.Name == f.Name }),
+			"a newer flag comes after the original ones")
+		params = append(params, new(f.Name))
+	}
+	params = append(params, new("one too many"))
+	for n := range len(params) + 1 {
+		c, err := bindParams(x, params[:n])
+		if n < original || n == len(params) {
+			require.Error(t, err, "%d parameters", n)
+			continue
+		}
+		require.NoError(t, err)
+		require.Len(t, c.Flags, n-1)
+		for name, value := range c.Flags {
+			require.Equal(t, name, value)
+		}
 	}
 }

@@ -4,16 +4,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Check returns the error of Read.
-func Check(args []string, targets []Target) error {
+func Check(args []string, targets []target.Target) error {
 	_, err := Read(args, targets)
 	return err
 }
 
 // Parse returns the calls of Read, but none for an empty line, -l or -h.
-func Parse(args []string, targets []Target) ([]Call, error) {
+func Parse(args []string, targets []target.Target) ([]Call, error) {
 	r, err := Read(args, targets)
 	if r.mageHelp {
 		return nil, nil
@@ -22,7 +24,7 @@ func Parse(args []string, targets []Target) ([]Call, error) {
 }
 
 // ForMage returns a command line in canonical form. A line that Read refuses stays as it is.
-func ForMage(args []string, targets []Target) []string {
+func ForMage(args []string, targets []target.Target) []string {
 	r, err := Read(args, targets)
 	if err != nil {
 		return slices.Clone(args)
@@ -32,10 +34,10 @@ func ForMage(args []string, targets []Target) []string {
 
 // Called returns the first target that a command line calls. It returns false for an empty
 // line, -l or -h.
-func Called(args []string, targets []Target) (Target, bool) {
+func Called(args []string, targets []target.Target) (target.Target, bool) {
 	line := Line(args, targets)
 	if line == nil {
-		return Target{}, false
+		return target.Target{}, false
 	}
 	t, err := Find(line[0], targets)
 	return t, err == nil
@@ -43,7 +45,7 @@ func Called(args []string, targets []Target) (Target, bool) {
 
 // Line returns a command line in canonical form, without the options before the target and
 // with the names of flags in lower case. It returns nil for an empty line, -l or -h.
-func Line(args []string, targets []Target) []string {
+func Line(args []string, targets []target.Target) []string {
 	p := reader{rest: ForMage(args, targets), targets: targets}
 	given, err := p.leadingOptions()
 	if err != nil || given["l"] || given["h"] || len(p.rest) == 0 {
@@ -65,7 +67,7 @@ func Line(args []string, targets []Target) []string {
 
 // Set reports whether a command line turns a boolean flag on.
 func Set(args []string, flag string) bool {
-	for _, word := range ForMage(args, Targets()) {
+	for _, word := range ForMage(args, target.All()) {
 		if name, value, hasValue := strings.Cut(word, "="); strings.EqualFold(name, "-"+flag) {
 			on, _ := strconv.ParseBool(value)
 			return on || !hasValue

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/repository"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func TestAccepted(t *testing.T) {
@@ -45,7 +46,7 @@ func TestAccepted(t *testing.T) {
 		"lint test",
 		"rehearse",
 	} {
-		require.NoError(t, Check(strings.Fields(line), Targets()), line)
+		require.NoError(t, Check(strings.Fields(line), target.All()), line)
 	}
 }
 
@@ -74,15 +75,15 @@ func TestUsualSpellings(t *testing.T) {
 		"scenario:list version":  "scenario:list -match=version",
 		"scenario:list lab-list": "scenario:list -match=lab-list",
 	} {
-		got, err := Read(strings.Fields(line), Targets())
+		got, err := Read(strings.Fields(line), target.All())
 		require.NoError(t, err, line)
 		require.Equal(t, strings.Fields(want), got.Words, line)
-		canonical, err := Read(got.Words, Targets())
+		canonical, err := Read(got.Words, target.All())
 		require.NoError(t, err, line)
 		require.Equal(t, canonical, got, line)
 	}
 	require.Equal(t, []string{"lab:exec", "etcdctl put 'a b' --help", "-name=x"},
-		ForMage([]string{"lab:exec", "--name", "x", "--", "etcdctl", "put", "a b", "--help"}, Targets()))
+		ForMage([]string{"lab:exec", "--name", "x", "--", "etcdctl", "put", "a b", "--help"}, target.All()))
 }
 
 func TestRefused(t *testing.T) {
@@ -147,25 +148,25 @@ func TestRefused(t *testing.T) {
 		"status -":                            `unknown option "-"`,
 		"status -=x":                          `unknown option "-"`,
 	} {
-		err := Check(strings.Fields(line), Targets())
+		err := Check(strings.Fields(line), target.All())
 		require.ErrorIs(t, err, ErrUsage, line)
 		require.ErrorContains(t, err, want, line)
 	}
 	// An unset variable once caused the removal of a whole cluster.
-	require.ErrorContains(t, Check([]string{"removeMember", ""}, Targets()), "HOST is empty")
-	require.NoError(t, Check([]string{"migrate", "", "-plan"}, Targets()), "a list without hosts is for the procedure to refuse, with status 3")
-	require.ErrorContains(t, Check([]string{"removeMember", "a\nb"}, Targets()), "control character")
-	require.ErrorContains(t, Check([]string{"removeMember", "a", "-expect=\x1b"}, Targets()), "control character")
+	require.ErrorContains(t, Check([]string{"removeMember", ""}, target.All()), "HOST is empty")
+	require.NoError(t, Check([]string{"migrate", "", "-plan"}, target.All()), "a list without hosts is for the procedure to refuse, with status 3")
+	require.ErrorContains(t, Check([]string{"removeMember", "a\nb"}, target.All()), "control character")
+	require.ErrorContains(t, Check([]string{"removeMember", "a", "-expect=\x1b"}, target.All()), "control character")
 }
 
 func TestCalledAndSet(t *testing.T) {
-	c, ok := Called([]string{"-v", "addmember", "h", "-rehearse"}, Targets())
+	c, ok := Called([]string{"-v", "addmember", "h", "-rehearse"}, target.All())
 	require.True(t, ok)
 	require.Equal(t, "addMember", c.Name)
-	require.Equal(t, []string{"addMember", "H", "-waive=Disk", "-rehearse"}, Line([]string{"-t", "1s", "ADDMEMBER", "H", "-Waive=Disk", "-REHEARSE"}, Targets()))
-	require.Nil(t, Line([]string{"-l"}, Targets()))
+	require.Equal(t, []string{"addMember", "H", "-waive=Disk", "-rehearse"}, Line([]string{"-t", "1s", "ADDMEMBER", "H", "-Waive=Disk", "-REHEARSE"}, target.All()))
+	require.Nil(t, Line([]string{"-l"}, target.All()))
 	for _, args := range [][]string{nil, {"-l"}, {"-h", "addMember"}} {
-		_, ok := Called(args, Targets())
+		_, ok := Called(args, target.All())
 		require.False(t, ok)
 	}
 	require.True(t, Set([]string{"addMember", "h", "-rehearse"}, "rehearse"))
@@ -175,8 +176,8 @@ func TestCalledAndSet(t *testing.T) {
 }
 
 func TestLinesFit(t *testing.T) {
-	for _, target := range Targets() {
-		err := Check([]string{target.Name, "-nosuchflag"}, Targets())
+	for _, declared := range target.All() {
+		err := Check([]string{declared.Name, "-nosuchflag"}, target.All())
 		require.Error(t, err)
 		_, usage, ok := strings.Cut(err.Error(), "\n")
 		require.True(t, ok)
@@ -188,9 +189,9 @@ func TestLinesFit(t *testing.T) {
 
 // Mage's parameters and a parsed command line give the same call.
 func TestParseAndBindAgree(t *testing.T) {
-	calls, err := Parse([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, Targets())
+	calls, err := Parse([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, target.All())
 	require.NoError(t, err)
-	target, err := Find("scenario:run", Targets())
+	target, err := Find("scenario:run", target.All())
 	require.NoError(t, err)
 	given := map[string]any{"seed": new(7), "walk": new(90 * time.Second), "junit": new("a=b.xml"), "shrink": new(true)}
 	params := []any{"pr"}
@@ -212,7 +213,7 @@ func TestParseAndBindAgree(t *testing.T) {
 }
 
 func TestOverrideKeepsFalseApartFromAbsent(t *testing.T) {
-	calls, err := Parse([]string{"createCluster", "-clean=false"}, Targets())
+	calls, err := Parse([]string{"createCluster", "-clean=false"}, target.All())
 	require.NoError(t, err)
 	require.Equal(t, new(false), calls[0].Override("clean"))
 	require.Nil(t, calls[0].Override("safeguard"))
@@ -228,16 +229,18 @@ func TestOptionalArgument(t *testing.T) {
 		"lint scenario:list -match=pr":     "lint scenario:list -match=pr",
 		"scenario:check d scenario:list x": "scenario:check d scenario:list -match=x",
 	} {
-		require.NoError(t, Check(strings.Fields(line), Targets()), line)
-		require.Equal(t, strings.Fields(want), ForMage(strings.Fields(line), Targets()))
+		require.NoError(t, Check(strings.Fields(line), target.All()), line)
+		require.Equal(t, strings.Fields(want), ForMage(strings.Fields(line), target.All()))
 	}
-	require.ErrorContains(t, Check(strings.Fields("scenario:list a -match=b"), Targets()), "twice")
+	require.ErrorContains(t, Check(strings.Fields("scenario:list a -match=b"), target.All()), "twice")
 }
 
 func TestEverythingHasHelp(t *testing.T) {
-	for _, target := range Targets() {
-		require.NotEmpty(t, target.Help, target.Name)
-		require.Len(t, target.ArgHelp, len(target.Args), target.Name)
+	for _, target := range target.All() {
+		require.NotEmpty(t, target.Summary, target.Name)
+		for _, arg := range target.Args {
+			require.NotEmpty(t, arg.Help, "%s %s", target.Name, arg.Name)
+		}
 		for _, f := range target.Flags {
 			require.NotEmpty(t, f.Help, "%s -%s", target.Name, f.Name)
 		}
@@ -290,7 +293,7 @@ func TestWaivable(t *testing.T) {
 	}
 	require.Len(t, names, len(waivable), "each use of waivable names its safeguard")
 	slices.Sort(names)
-	require.Equal(t, slices.Compact(names), Waivable(), "safeguards with a Risk, and those that -waive= takes")
+	require.Equal(t, slices.Compact(names), target.Waivable(), "safeguards with a Risk, and those that -waive= takes")
 }
 
 // safeguardName returns the name if n is a call of plan.Check or a Safeguard literal.
@@ -327,30 +330,30 @@ func typeName(e ast.Expr) string {
 
 // asMage parses a command line as Mage's generated program does and returns the calls that it
 // would make. ok is false if Mage would stop at any point.
-func asMage(args []string, targets []Target) (calls []Call, ok bool) {
+func asMage(args []string, targets []target.Target) (calls []Call, ok bool) {
 	for x := 0; x < len(args); {
-		i := slices.IndexFunc(targets, func(t Target) bool { return strings.EqualFold(t.Name, args[x]) })
+		i := slices.IndexFunc(targets, func(t target.Target) bool { return strings.EqualFold(t.Name, args[x]) })
 		if i < 0 {
 			return calls, false
 		}
-		target := targets[i]
+		declared := targets[i]
 		x++
-		if x+len(target.Args) > len(args) {
+		if x+len(declared.Args) > len(args) {
 			return calls, false
 		}
-		call := Call{Target: target.Name, Flags: map[string]string{}}
-		for range target.Args {
+		call := Call{Target: declared.Name, Flags: map[string]string{}}
+		for range declared.Args {
 			call.Args = append(call.Args, args[x])
 			x++
 		}
-		for len(target.Flags) > 0 && x < len(args) && strings.HasPrefix(args[x], "-") {
+		for len(declared.Flags) > 0 && x < len(args) && strings.HasPrefix(args[x], "-") {
 			name, value, given := strings.Cut(args[x][1:], "=")
 			name = strings.ToLower(name)
-			j := slices.IndexFunc(target.Flags, func(f Flag) bool { return strings.ToLower(f.Name) == name })
+			j := slices.IndexFunc(declared.Flags, func(f target.Flag) bool { return strings.ToLower(f.Name) == name })
 			if j < 0 {
 				return calls, false
 			}
-			switch typ := target.Flags[j].Type; {
+			switch typ := declared.Flags[j].Type; {
 			case !given && typ != "bool":
 				return calls, false
 			case !given:
@@ -368,7 +371,7 @@ func asMage(args []string, targets []Target) (calls []Call, ok bool) {
 					return calls, false
 				}
 			}
-			call.Flags[target.Flags[j].Name] = value
+			call.Flags[declared.Flags[j].Name] = value
 			x++
 		}
 		calls = append(calls, call)
@@ -382,7 +385,7 @@ func FuzzCheck(f *testing.F) {
 	for _, line := range []string{"add-member --dry-run h", "createCluster -clean false", "-t 5m status", "lint test", "restart --soak 1s -json", "-h x", "purgeHost  -plan", "scenario:list pr lab:list", "lab up --help"} {
 		f.Add(line)
 	}
-	targets := Targets()
+	targets := target.All()
 	f.Fuzz(func(t *testing.T, line string) {
 		r, err := Read(strings.Split(line, " "), targets)
 		if err != nil {

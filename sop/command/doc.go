@@ -3,7 +3,7 @@
 //
 // Read is the parser of both the etcdrill program and the magefile:
 //
-//	request, err := command.Read(os.Args[1:], command.Targets())
+//	request, err := command.Read(os.Args[1:], target.All())
 //
 // It accepts the usual spellings: add-member for addMember, --plan and --dry-run for
 // -plan, "--reason TEXT" for -reason=TEXT, and flags before arguments. It refuses a line

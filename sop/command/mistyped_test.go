@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func TestMistypedAddressIsCalledThat(t *testing.T) {
@@ -14,7 +16,7 @@ func TestMistypedAddressIsCalledThat(t *testing.T) {
 		"stopMember 10.10.1012", "moveLeader -to=10.10.10.300", "snapshot a.db -from=10.10.10.300:/data/db",
 		"reloadConfig -only=etcd.conf,10.10.10.300", "inventory:init 10.10.10.300", "lab:logs -host=10.10.10.300",
 	} {
-		err := Check(strings.Fields(line), Targets())
+		err := Check(strings.Fields(line), target.All())
 		require.ErrorIs(t, err, ErrUsage, line)
 		require.ErrorContains(t, err, " is mistyped: 10.10", line)
 		require.Len(t, strings.Split(err.Error(), "\n"), 2, line)
@@ -23,6 +25,6 @@ func TestMistypedAddressIsCalledThat(t *testing.T) {
 		"addMember 10.10.10.13", "addMember fd00::13", "addMember 1.example", "removeMember 1234567890123456",
 		"removeMember https://10.10.10.300:2380", "snapshot 1.2 -from=10.10.10.10:/data/db", "upgrade 3.6.16",
 	} {
-		require.NoError(t, Check(strings.Fields(line), Targets()), line)
+		require.NoError(t, Check(strings.Fields(line), target.All()), line)
 	}
 }

@@ -4,30 +4,32 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Find returns the target with a name, in any spelling that Read accepts.
-func Find(name string, targets []Target) (Target, error) {
+func Find(name string, targets []target.Target) (target.Target, error) {
 	for _, t := range targets {
 		if fold(t.Name) == fold(name) && !strings.HasPrefix(name, "-") {
 			return t, nil
 		}
 	}
-	return Target{}, unknownTarget(name, targets)
+	return target.Target{}, unknownTarget(name, targets)
 }
 
-// Flag returns the flag that a word such as --not-after or -notAfter=17:00 names.
-func (t Target) Flag(word string) (Flag, bool) {
+// FindFlag returns the flag that a word such as --not-after or -notAfter=17:00 names.
+func FindFlag(t target.Target, word string) (target.Flag, bool) {
 	name, _, _ := cutFlag(word)
 	if strings.HasPrefix(name, "-") {
-		return Flag{}, false
+		return target.Flag{}, false
 	}
 	if fold(name) == "dryrun" {
 		name = "plan"
 	}
-	i := slices.IndexFunc(t.Flags, func(f Flag) bool { return fold(f.Name) == fold(name) })
+	i := slices.IndexFunc(t.Flags, func(f target.Flag) bool { return fold(f.Name) == fold(name) })
 	if i < 0 {
-		return Flag{}, false
+		return target.Flag{}, false
 	}
 	return t.Flags[i], true
 }

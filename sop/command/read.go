@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // ErrUsage matches every error about a command line. Its exit status is 2.
@@ -34,7 +36,7 @@ type Request struct {
 }
 
 // Read parses a command line, without the program's name. Its errors are ErrUsage.
-func Read(args []string, targets []Target) (Request, error) {
+func Read(args []string, targets []target.Target) (Request, error) {
 	p := reader{rest: args, targets: targets}
 	if err := p.line(); err != nil {
 		return Request{}, err
@@ -46,7 +48,7 @@ func Read(args []string, targets []Target) (Request, error) {
 type reader struct {
 	Request
 	rest    []string
-	targets []Target
+	targets []target.Target
 }
 
 func (p *reader) next() string {
@@ -72,7 +74,7 @@ func (p *reader) line() error {
 		return nil
 	}
 	if given["l"] || given["h"] || len(p.rest) == 0 {
-		var t Target
+		var t target.Target
 		if !given["l"] && len(p.rest) > 0 {
 			if t, err = p.target(); err != nil {
 				return err
@@ -86,7 +88,7 @@ func (p *reader) line() error {
 		p.Calls, p.mageHelp = []Call{helpCall(topic)}, true
 		return nil
 	}
-	var previous Target
+	var previous target.Target
 	var start int // where the previous call begins
 	for len(p.rest) > 0 {
 		words := p.rest
@@ -97,9 +99,9 @@ func (p *reader) line() error {
 		case asksForHelp(p.rest):
 			p.Request = Request{Calls: []Call{helpCall(t.Name)}, Words: []string{"help", "-topic=" + t.Name}}
 			return nil
-		case len(p.Calls) > 0 && previous.Name == "rehearse" && t.has("rehearse"):
+		case len(p.Calls) > 0 && previous.Name == "rehearse" && has(t, "rehearse"):
 			return misplacedRehearsal(words)
-		case len(p.Calls) > 0 && t.Name == "rehearse" && previous.has("rehearse"):
+		case len(p.Calls) > 0 && t.Name == "rehearse" && has(previous, "rehearse"):
 			return misplacedRehearsal(slices.Concat(all[start:len(all)-len(words)], p.rest))
 		case len(p.Calls) > 0 && (t.Alone || previous.Alone):
 			return wrong("%s and %s cannot be on one command line: run them one after the other", previous.Name, t.Name)
@@ -108,7 +110,7 @@ func (p *reader) line() error {
 		case errors.As(err, new(mistypedError)):
 			return wrong("%s: %v", t.Name, err)
 		case err != nil:
-			return orForeignCommand(words, wrong("%s: %v\n%s", t.Name, err, t.usage()))
+			return orForeignCommand(words, wrong("%s: %v\n%s", t.Name, err, usage(t)))
 		}
 		previous, start = t, len(all)-len(words)
 	}
@@ -166,10 +168,10 @@ func (p *reader) leadingOptions() (map[string]bool, error) {
 }
 
 // target reads the name of a target: one word, or two as in "lab up".
-func (p *reader) target() (Target, error) {
+func (p *reader) target() (target.Target, error) {
 	name := p.next()
 	if len(p.rest) > 0 {
-		if i := slices.IndexFunc(p.targets, func(t Target) bool { return strings.EqualFold(t.Name, name+":"+p.rest[0]) }); i >= 0 {
+		if i := slices.IndexFunc(p.targets, func(t target.Target) bool { return strings.EqualFold(t.Name, name+":"+p.rest[0]) }); i >= 0 {
 			if _, err := Find(name, p.targets); err != nil {
 				p.next()
 				return p.targets[i], nil
@@ -180,10 +182,10 @@ func (p *reader) target() (Target, error) {
 }
 
 // call reads the arguments and flags of t, up to the next target.
-func (p *reader) call(t Target) error {
+func (p *reader) call(t target.Target) error {
 	c := Call{Target: t.Name, Flags: map[string]string{}}
 	var flags []string // in canonical form, in the order in which they were typed
-	set := func(f Flag, value string, hasValue bool) error {
+	set := func(f target.Flag, value string, hasValue bool) error {
 		if c.Has(f.Name) {
 			return fmt.Errorf("-%s is given twice; give it once, with commas if it takes a list", f.Name)
 		}
@@ -192,9 +194,9 @@ func (p *reader) call(t Target) error {
 			return nil
 		}
 		c.Flags[f.Name], flags = value, append(flags, "-"+f.Name+"="+value)
-		return f.checkValue(value)
+		return checkValue(f, value)
 	}
-	optional := slices.IndexFunc(t.Flags, func(f Flag) bool { return f.Bare })
+	optional := slices.IndexFunc(t.Flags, func(f target.Flag) bool { return f.Bare })
 	onlyArguments := false
 words:
 	for len(p.rest) > 0 {
@@ -203,7 +205,7 @@ words:
 		case word == "--" && !onlyArguments:
 			p.next()
 			onlyArguments = true
-			if slices.Equal(t.Args[len(c.Args):], []string{"COMMAND"}) && len(p.rest) > 1 {
+			if slices.Equal(t.ArgNames()[len(c.Args):], []string{"COMMAND"}) && len(p.rest) > 1 {
 				p.rest = []string{Quoted(p.rest...)} // as in "lab:exec -- etcdctl get a --prefix"
 			}
 		case p.atFlag() && !onlyArguments:
@@ -211,17 +213,17 @@ words:
 		case p.atFlag():
 			err = fmt.Errorf("an argument cannot begin with a dash: put options before --, and write a file as %q", "./"+word)
 		case len(c.Args) < len(t.Args):
-			err = t.checkArgument(len(c.Args), word)
+			err = checkArgument(t, len(c.Args), word)
 			c.Args = append(c.Args, p.next())
-		case t.takesPatterns() && word != "":
+		case takesPatterns(t) && word != "":
 			last := len(c.Args) - 1
-			err = t.checkArgument(last, word)
+			err = checkArgument(t, last, word)
 			c.Args[last] += "," + p.next()
 		case optional >= 0 && !c.Has(t.Flags[optional].Name) && (t.Alone || !p.canFollow(word)):
 			err = set(t.Flags[optional], p.next(), true)
 		default:
 			if _, err := Find(word, p.targets); err != nil || onlyArguments {
-				return t.unexpected(word)
+				return unexpected(t, word)
 			}
 			break words
 		}
@@ -230,7 +232,7 @@ words:
 		}
 	}
 	if len(c.Args) < len(t.Args) {
-		return fmt.Errorf("%s is missing", t.Args[len(c.Args)])
+		return fmt.Errorf("%s is missing", t.Args[len(c.Args)].Name)
 	}
 	for _, f := range t.Flags {
 		switch {
@@ -249,15 +251,15 @@ words:
 // canFollow reports whether a word is the exact name of a target that may share a command
 // line. Such a word starts the next call; it is not an optional argument.
 func (p *reader) canFollow(word string) bool {
-	return slices.ContainsFunc(p.targets, func(t Target) bool { return !t.Alone && strings.EqualFold(t.Name, word) })
+	return slices.ContainsFunc(p.targets, func(t target.Target) bool { return !t.Alone && strings.EqualFold(t.Name, word) })
 }
 
 // flag reads one flag with its value, and passes them to set.
-func (p *reader) flag(t Target, set func(f Flag, value string, hasValue bool) error) error {
+func (p *reader) flag(t target.Target, set func(f target.Flag, value string, hasValue bool) error) error {
 	word := p.next()
-	f, ok := t.Flag(word)
+	f, ok := FindFlag(t, word)
 	if !ok {
-		return t.unknownFlag(word, p.targets)
+		return unknownFlag(t, word, p.targets)
 	}
 	_, value, hasValue := cutFlag(word)
 	switch {
@@ -288,7 +290,7 @@ func truthOf(word string) (on, ok bool) {
 	return false, false
 }
 
-func (f Flag) checkValue(value string) error {
+func checkValue(f target.Flag, value string) error {
 	switch {
 	case value == "":
 		return fmt.Errorf("the value of -%s is empty", f.Name)
@@ -304,37 +306,39 @@ func (f Flag) checkValue(value string) error {
 	return nil
 }
 
-func (t Target) checkArgument(i int, value string) error {
+func checkArgument(t target.Target, i int, value string) error {
 	switch {
-	case value == "" && !t.Lists:
-		return fmt.Errorf("%s is empty", t.Args[i])
+	case value == "" && !t.TakesList():
+		return fmt.Errorf("%s is empty", t.Args[i].Name)
 	case strings.ContainsFunc(value, unicode.IsControl):
-		return fmt.Errorf("%s %q contains a control character", t.Args[i], value)
+		return fmt.Errorf("%s %q contains a control character", t.Args[i].Name, value)
 	}
-	return checkAddresses(t.Args[i], value)
+	return checkAddresses(t.Args[i].Name, value)
 }
 
 // takesPatterns reports whether the last argument may be several words, as a shell expands
 // *.yml. They are joined with commas.
-func (t Target) takesPatterns() bool { return len(t.Args) > 0 && t.Args[len(t.Args)-1] == "PATTERN" }
+func takesPatterns(t target.Target) bool {
+	return len(t.Args) > 0 && t.Args[len(t.Args)-1].Name == "PATTERN"
+}
 
-func (t Target) unexpected(word string) error {
-	if t.has(word) {
+func unexpected(t target.Target, word string) error {
+	if has(t, word) {
 		return fmt.Errorf("unexpected argument %q: did you mean -%s?", word, word)
 	}
-	if slices.Contains(t.Args, "COMMAND") {
+	if slices.Contains(t.ArgNames(), "COMMAND") {
 		return fmt.Errorf("unexpected argument %q: put the command in quotes, or after --", word)
 	}
-	if t.Lists {
-		return fmt.Errorf("unexpected argument %q: separate %s with commas, without spaces", word, t.Args[len(t.Args)-1])
+	if t.TakesList() {
+		return fmt.Errorf("unexpected argument %q: separate %s with commas, without spaces", word, t.Args[len(t.Args)-1].Name)
 	}
 	return fmt.Errorf("unexpected argument %q", word)
 }
 
 // usage is the synopsis that follows an error.
-func (t Target) usage() string {
+func usage(t target.Target) string {
 	const width = 80
-	words := slices.Clone(t.Args)
+	words := t.ArgNames()
 	for _, f := range t.Flags {
 		switch f.Type {
 		case "bool":

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/target"
 )
@@ -34,7 +33,7 @@ var foreignCommands = map[string]string{
 
 // orForeignCommand returns err, or a better error if the words begin with a foreign command.
 func orForeignCommand(words []string, err error) error {
-	if _, isCustom := targetinfo.CustomNamed(words[0]); isCustom {
+	if _, isCustom := target.CustomNamed(words[0]); isCustom {
 		return err
 	}
 	for n := range min(2, len(words)) {
@@ -58,12 +57,12 @@ const inventoryAdvice = target.InventoryAdvice
 func Nearest(s string, names []string) (string, bool) { return textfmt.Nearest(s, names) }
 
 // foreignOption returns the advice for an option of another tool, or "" if t has no equivalent.
-func (t Target) foreignOption(name string) string {
+func foreignOption(t target.Target, name string) string {
 	is := func(names ...string) bool { return slices.Contains(names, name) }
 	switch {
-	case is("i", "inventory", "inventory-file") && t.has("name") && !t.has("inventory"):
+	case is("i", "inventory", "inventory-file") && has(t, "name") && !has(t, "inventory"):
 		return "to choose the lab, use -name"
-	case is("i", "inventory", "inventory-file") && (t.Site || !t.has("inventory")):
+	case is("i", "inventory", "inventory-file") && (t.Site || !has(t, "inventory")):
 		return inventoryAdvice
 	case is("i", "inventory-file"):
 		return "use -inventory"
@@ -73,17 +72,17 @@ func (t Target) foreignOption(name string) string {
 		return "set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment"
 	case is("cacert", "cert", "key") && t.Site:
 		return "set ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY in the environment"
-	case is("check", "C", "diff", "n") && t.has("plan"):
+	case is("check", "C", "diff", "n") && has(t, "plan"):
 		return "for a dry run, use -plan"
-	case is("o", "output", "w", "write-out") && t.has("json"):
+	case is("o", "output", "w", "write-out") && has(t, "json"):
 		return "for JSON output, use -json"
-	case is("y", "yes") && t.has("confirm"):
+	case is("y", "yes") && has(t, "confirm"):
 		return "use -confirm=CODE, with the code that -plan -sudo prints"
-	case is("f", "force") && t.has("waive"):
+	case is("f", "force") && has(t, "waive"):
 		return "skip a safeguard by its name, with -waive=NAME -reason=TEXT"
-	case is("K") && t.has("askBecomePass"):
+	case is("K") && has(t, "askBecomePass"):
 		return "use -askBecomePass"
-	case is("v", "vv", "vvv", "debug") && t.has("verbose"):
+	case is("v", "vv", "vvv", "debug") && has(t, "verbose"):
 		return "use -verbose"
 	case is("t", "timeout", "command-timeout"):
 		return "for a timeout, write -t DURATION before the target"
@@ -91,21 +90,21 @@ func (t Target) foreignOption(name string) string {
 	return ""
 }
 
-func (t Target) has(flag string) bool {
-	_, ok := t.Flag(flag)
+func has(t target.Target, flag string) bool {
+	_, ok := FindFlag(t, flag)
 	return ok
 }
 
-func anyHas(targets []Target, flag string) bool {
-	return slices.ContainsFunc(targets, func(t Target) bool { return t.has(flag) })
+func anyHas(targets []target.Target, flag string) bool {
+	return slices.ContainsFunc(targets, func(t target.Target) bool { return has(t, flag) })
 }
 
 // unknownFlag is the error for a word that names no flag of t. It leaves out the value, which
 // may be a password.
-func (t Target) unknownFlag(word string, targets []Target) error {
+func unknownFlag(t target.Target, word string, targets []target.Target) error {
 	typed, _, _ := strings.Cut(word, "=")
 	name, _, _ := cutFlag(word)
-	if advice := t.foreignOption(name); advice != "" {
+	if advice := foreignOption(t, name); advice != "" {
 		return fmt.Errorf("unknown option %q: %s", typed, advice)
 	}
 	var names []string
@@ -123,16 +122,16 @@ func (t Target) unknownFlag(word string, targets []Target) error {
 }
 
 // misplacedFlag is the error for an option before the target, which may be anywhere in rest.
-func misplacedFlag(word string, rest []string, targets []Target) error {
-	var t Target
+func misplacedFlag(word string, rest []string, targets []target.Target) error {
+	var t target.Target
 	for i := 0; i < len(rest) && t.Name == ""; i++ {
 		t, _ = (&reader{rest: rest[i:], targets: targets}).target() // other words are values of options
 	}
-	if t.has(word) || t.Name == "" && anyHas(targets, word) {
+	if has(t, word) || t.Name == "" && anyHas(targets, word) {
 		typed, _, _ := strings.Cut(word, "=")
 		return wrong("option %q is before the target: write the target first, then its options", typed)
 	}
-	return wrong("%v", t.unknownFlag(word, targets))
+	return wrong("%v", unknownFlag(t, word, targets))
 }
 
 // nameWord matches each word of a target's name: add and Member, lab and up.
@@ -140,7 +139,7 @@ var nameWord = regexp.MustCompile(`[A-Z]?[a-z]+`)
 
 // unknownTarget is the error for a name that no target has. A word that several names contain
 // gets all of them, because the nearest one could do the opposite of what the user wants.
-func unknownTarget(name string, targets []Target) error {
+func unknownTarget(name string, targets []target.Target) error {
 	likely := targetsWithWord(name, targets)
 	if len(likely) == 0 {
 		likely = misspeltTarget(name, targets)
@@ -158,10 +157,10 @@ func unknownTarget(name string, targets []Target) error {
 	return wrong("unknown target %q: use one of %s", name, strings.Join(likely, ", "))
 }
 
-func discards(t Target) bool { return target.Named(t.Name).Discards }
+func discards(t target.Target) bool { return target.Named(t.Name).Discards }
 
 // targetsWithWord returns the names that contain a word. If a target discards data, that must be its verb.
-func targetsWithWord(word string, targets []Target) (names []string) {
+func targetsWithWord(word string, targets []target.Target) (names []string) {
 	for _, t := range targets {
 		words := nameWord.FindAllString(t.Name, -1)
 		if discards(t) {
@@ -175,7 +174,7 @@ func targetsWithWord(word string, targets []Target) (names []string) {
 }
 
 // misspeltTarget returns at most one name.
-func misspeltTarget(typed string, targets []Target) []string {
+func misspeltTarget(typed string, targets []target.Target) []string {
 	var names []string
 	for _, t := range targets {
 		if isMisspelling(typed, t) {
@@ -190,7 +189,7 @@ func misspeltTarget(typed string, targets []Target) []string {
 
 // isMisspelling is stricter than Nearest, which also takes disableAuth for enableAuth. Two edits can make another
 // word, such as reviveMember of removeMember. They count only if the beginning is right, and a wrong guess loses nothing.
-func isMisspelling(typed string, t Target) bool {
+func isMisspelling(typed string, t target.Target) bool {
 	typed = strings.ToLower(typed)
 	name := strings.ToLower(t.Name)
 	const beginning = 2

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func TestErrorsSayWhatToType(t *testing.T) {
@@ -33,12 +35,12 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		"removeMember h -clean":             `removeMember: unknown option "-clean": only other targets have it`,
 		"addMember h -waive=lock -reason=x": `addMember: -waive=lock: safeguard lock cannot be waived; run the command without it to see what to do instead`,
 	} {
-		err := Check(strings.Fields(line), Targets())
+		err := Check(strings.Fields(line), target.All())
 		require.ErrorIs(t, err, ErrUsage, line)
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		require.Equal(t, want, first, line)
 	}
-	require.NoError(t, Check([]string{"snapshot", "save"}, Targets()), "save is the name of a file")
+	require.NoError(t, Check([]string{"snapshot", "save"}, target.All()), "save is the name of a file")
 }
 
 func TestRehearseBesideAProcedure(t *testing.T) {
@@ -48,17 +50,17 @@ func TestRehearseBesideAProcedure(t *testing.T) {
 		"rehearse restart -soak=1s -rehearse":    "restart -soak=1s -rehearse",
 		"-t 5m removeMember h rehearse -verbose": "removeMember h -verbose -rehearse",
 	} {
-		err := Check(strings.Fields(line), Targets())
+		err := Check(strings.Fields(line), target.All())
 		require.ErrorIs(t, err, ErrUsage, line)
 		_, advised, _ := strings.Cut(err.Error(), "\n  ")
 		require.Equal(t, want, advised)
-		require.NoError(t, Check(strings.Fields(advised), Targets()))
+		require.NoError(t, Check(strings.Fields(advised), target.All()))
 	}
 }
 
 func TestSuggestedCommandsExist(t *testing.T) {
 	for typed, ours := range foreignCommands {
-		require.NoError(t, Check(strings.Fields(ours), Targets()), typed)
+		require.NoError(t, Check(strings.Fields(ours), target.All()), typed)
 	}
 }
 
@@ -69,7 +71,7 @@ func TestTargetsThatDiscardAreSuggestedOnlyForMisspellings(t *testing.T) {
 		"resumeMember", "pauseHost", "cluster", "host", "reloadMember", "renameMember", "removeNode",
 		"recoverMember", "reviveMember", "retire", "forceHost", "pruneHost", "resort",
 	} {
-		err := Check([]string{typed}, Targets())
+		err := Check([]string{typed}, target.All())
 		require.ErrorIs(t, err, ErrUsage, typed)
 		require.NotRegexp(t, discarding, err.Error(), typed)
 	}
@@ -78,7 +80,7 @@ func TestTargetsThatDiscardAreSuggestedOnlyForMisspellings(t *testing.T) {
 		"purgeClusters": "purgeCluster", "retsore": "restore", "stopClustre": "stopCluster",
 		"restoer": "restore", "stpClustr": "stopCluster",
 	} {
-		require.ErrorContains(t, Check([]string{typed}, Targets()), "did you mean "+want+"?")
+		require.ErrorContains(t, Check([]string{typed}, target.All()), "did you mean "+want+"?")
 	}
 }
 
@@ -92,6 +94,6 @@ func TestAnotherVerbIsNoMisspelling(t *testing.T) {
 		"reloadMember":   "did you mean reloadConfig?",
 		"stopEtcd":       "use one of stopCluster, stopMember",
 	} {
-		require.ErrorContains(t, Check([]string{typed}, Targets()), want, typed)
+		require.ErrorContains(t, Check([]string{typed}, target.All()), want, typed)
 	}
 }

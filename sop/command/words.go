@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Quoted quotes words so that they can be pasted into a shell. In an option it quotes only
@@ -25,7 +26,7 @@ func Quoted(words ...string) string {
 // run only: -confirm, -expect, -notAfter, and -plan with its -sudo. Advice repeats that line and
 // appends flags.
 func Lasting(args []string) []string {
-	words := ForMage(args, Targets())
+	words := ForMage(args, target.All())
 	dryRun := Set(words, "plan")
 	return slices.DeleteFunc(words, func(a string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(a), "=")

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/target/builder"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -28,7 +28,7 @@ import (
 // engine runs each as a procedure.
 type execution struct {
 	book *definition
-	call targetinfo.Call
+	call target.Call
 	twinSettings
 
 	site  *observe.Observer
@@ -57,8 +57,8 @@ type execution struct {
 }
 
 var (
-	_ engine.Sequence           = (*execution)(nil)
-	_ targetinfo.RunningRunbook = (*execution)(nil)
+	_ engine.Sequence       = (*execution)(nil)
+	_ target.RunningRunbook = (*execution)(nil)
 )
 
 func (e *execution) String() string { return e.call.Title }
@@ -104,7 +104,7 @@ func (e *execution) listSteps(v view.View) (*Runbook, error) {
 	list := &Runbook{book: e.book, call: e.call, answers: given}
 	err := list.fill()
 	e.record.Answers = given.given
-	if e.call.Resume != targetinfo.ResumeAbandon {
+	if e.call.Resume != target.ResumeAbandon {
 		return list, err
 	}
 	abandoned := &Runbook{book: e.book} // nothing may keep a record from being given up

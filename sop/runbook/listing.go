@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A definition is a user's function, and what it has declared.
@@ -70,8 +70,8 @@ func (d *definition) hasSafeguard(name string) bool {
 	return slices.ContainsFunc(d.target.Safeguards, func(s sop.TargetSafeguard) bool { return s.Name == name })
 }
 
-func (d *definition) build(call targetinfo.Call) (fmt.Stringer, error) {
-	if len(call.Args) != len(d.target.Args) { // no parser has checked a Plan.GiveUp
+func (d *definition) build(call target.Call) (plan.Procedure, error) {
+	if len(call.Args) != len(d.target.Args) { // no parser has checked a call in a journal
 		return nil, usageError{fmt.Sprintf("%s: it needs the arguments %v", call.Title, d.target.Args)}
 	}
 	return &execution{book: d, call: call}, nil

@@ -10,10 +10,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -52,17 +52,16 @@ var flagsOfTheRun = []string{
 }
 
 func readCall(words []string) (command.Call, error) {
-	request, err := command.Read(words, command.Targets())
+	request, err := command.Read(words, target.All())
 	if err != nil {
 		return command.Call{}, err
 	}
 	call := request.Calls[0]
-	target, _ := command.Find(call.Target, command.Targets()) // Read has found it
-	info := targetinfo.Of(target)
-	if custom, _ := targetinfo.CustomNamed(call.Target); custom.Runbook != nil {
+	info := target.Named(call.Target)
+	if custom, _ := target.CustomNamed(call.Target); custom.Runbook != nil {
 		return call, fmt.Errorf("%s is a runbook: to share steps, pass r to a Go function that lists them", call.Target)
 	}
-	if !info.IsProcedure {
+	if !info.IsProcedure() {
 		return call, fmt.Errorf("%s is not a procedure, so it cannot be a step", call.Target)
 	}
 	for _, name := range slices.Sorted(maps.Keys(call.Flags)) {

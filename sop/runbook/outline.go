@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -355,7 +356,7 @@ func (e *execution) addNotes(pl *plan.Plan, v view.View) {
 	began := e.found.Began.Local().Format(time.DateTime)
 	note := fmt.Sprintf("this continues the run that began at %s: %d of %d steps are done", began, done, len(e.list.steps))
 	if e.givesUp() {
-		verb := map[string]string{targetinfo.ResumeStartOver: "starts over", targetinfo.ResumeAbandon: "abandons"}[e.call.Resume]
+		verb := map[string]string{target.ResumeStartOver: "starts over", target.ResumeAbandon: "abandons"}[e.call.Resume]
 		note = fmt.Sprintf("this %s the run that began at %s; what that has done stays as it is", verb, began)
 	}
 	if stopped := cmp.Or(e.leftStopped, e.stoppedHost()); stopped != "" {

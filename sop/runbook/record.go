@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -25,7 +25,7 @@ const maxBreak = 24 * time.Hour
 
 // givesUp reports whether the user has asked to forget the earlier run.
 func (e *execution) givesUp() bool {
-	return e.call.Resume == targetinfo.ResumeStartOver || e.call.Resume == targetinfo.ResumeAbandon
+	return e.call.Resume == target.ResumeStartOver || e.call.Resume == target.ResumeAbandon
 }
 
 // readRecord decides which record this run works with: that of an earlier run, or a new one.
@@ -48,7 +48,7 @@ func (e *execution) readRecord(ctx context.Context, v view.View) (err error) {
 	case err != nil || e.found == nil:
 	case !e.givesUp():
 		e.record, e.isSaved = *e.found, true
-	case e.call.Resume == targetinfo.ResumeAbandon && e.isSameRun(v): // for Finally
+	case e.call.Resume == target.ResumeAbandon && e.isSameRun(v): // for Finally
 		e.record.Answers, e.record.Began = e.found.Answers, e.found.Began
 	}
 	if e.found != nil && e.givesUp() && e.isSameCluster(v) && canBeStarted(v, e.found.Stopped) {
@@ -212,11 +212,11 @@ func (e *execution) resumeBegunStep(list *Runbook) error {
 		begun = list.steps[at]
 	}
 	switch {
-	case e.call.Resume == targetinfo.ResumeSkipStep && begun == nil:
+	case e.call.Resume == target.ResumeSkipStep && begun == nil:
 		return e.refuse("-resume=skip-step needs a step that was under way, and there is none", "leave out -resume")
-	case e.call.Resume == targetinfo.ResumeSkipStep:
+	case e.call.Resume == target.ResumeSkipStep:
 		begun.progress.State = statedir.StepSkipped
-	case begun != nil && begun.isOnce && e.call.Resume != targetinfo.ResumeRepeatStep:
+	case begun != nil && begun.isOnce && e.call.Resume != target.ResumeRepeatStep:
 		return e.refuse(
 			fmt.Sprintf("step %q (%s) was under way when the last run ended, and must not run twice", begun.describe(), begun.line),
 			"find out whether it has done its work. If so, add -resume=skip-step; if not, add -resume=repeat-step")
@@ -254,7 +254,7 @@ func (e *execution) applyResume(ctx context.Context, v view.View) error {
 	return err
 }
 
-// HasResumed implements targetinfo.RunningRunbook.
+// HasResumed implements target.RunningRunbook.
 func (e *execution) HasResumed() bool { return e.hasResumed }
 
 // begin records that a step is about to act.

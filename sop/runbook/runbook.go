@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // New returns the command with this name, for cli.Register. The summary completes a sentence that begins
@@ -14,16 +14,17 @@ import (
 func New(name, summary string, list func(r *Runbook)) sop.Target {
 	book := &definition{list: list, target: sop.Target{Name: name, Summary: summary}}
 	book.declare()
-	target := book.target
-	*targetinfo.RunbookOf(&target) = &targetinfo.Runbook{Calls: book.calls, Mistake: book.mistake, Build: book.build}
-	return target
+	declared := book.target
+	declared.Build = book.build
+	declared.Runbook = &target.Runbook{Calls: book.calls, Mistake: book.mistake}
+	return declared
 }
 
 // A Runbook is the list that your function fills. Its methods declare arguments, ask questions and add steps.
 // A host is always a name in the inventory.
 type Runbook struct {
 	book    *definition
-	call    targetinfo.Call
+	call    target.Call
 	sample  *sample  // set while the definition is declared
 	answers *answers // set otherwise
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
@@ -103,7 +103,7 @@ func (s *site) prepare(cl call) (*fake.Operator, plan.Procedure) {
 	s.T.Helper()
 	target := runbook.New("book", "is a test", cl.list)
 	title := strings.Join(append([]string{"book"}, cl.args...), " ")
-	built, err := (*targetinfo.RunbookOf(&target)).Build(targetinfo.Call{Title: title, Args: cl.args, Resume: cl.resume, Began: time.Now()})
+	built, err := target.Build(sop.TargetCall{Title: title, Args: cl.args, Resume: cl.resume, Began: time.Now()})
 	require.NoError(s.T, err)
 	op := cl.admin
 	if op == nil {

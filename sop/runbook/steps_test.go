@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -23,6 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -358,7 +358,7 @@ func TestDeclarationComesFromTheList(t *testing.T) {
 	require.Equal(t, []sop.TargetOption{{Name: "ticket", Help: "the ticket (none)"}, {Name: "backup", Help: "save one", IsSwitch: true}}, target.Options)
 	require.Equal(t, []plan.StepID{"transfer-leader", "stop", "reboot", "start", "switch-over"}, target.Steps)
 	require.Equal(t, "not-primary", target.Safeguards[0].Name)
-	require.Equal(t, []string{"snapshot"}, (*targetinfo.RunbookOf(&target)).Calls)
+	require.Equal(t, []string{"snapshot"}, target.Runbook.Calls)
 }
 
 func TestRehearsalLeavesProductionAlone(t *testing.T) {
@@ -375,7 +375,7 @@ func TestRehearsalLeavesProductionAlone(t *testing.T) {
 			r.Local("page", s.function("page"))
 			r.Local("log", s.function("log")).InRehearsals().Reads("/other/")
 		}})
-		book := p.(targetinfo.RunningRunbook)
+		book := p.(target.RunningRunbook)
 		book.Rehearse(nil)
 		_, err := op.Runner.Preflight(s.T.Context(), p)
 		require.NoError(t, err)
@@ -421,13 +421,13 @@ func TestTwinTakesProductionsAnswerAboutValues(t *testing.T) {
 				op, p := s.prepare(book)
 				_, _, err := op.Runner.Explain(s.T.Context(), p)
 				require.NoError(t, err)
-				data, err := p.(targetinfo.RunningRunbook).ReadForTwin(s.T.Context())
+				data, err := p.(target.RunningRunbook).ReadForTwin(s.T.Context())
 				require.NoError(t, err)
 				require.Len(t, data.Limits, 2, "the report names the check and the wait")
 
 				s.put("/flag/state", "", 0) // as in a twin
 				op, p = s.prepare(book)
-				p.(targetinfo.RunningRunbook).Rehearse(data.Answers)
+				p.(target.RunningRunbook).Rehearse(data.Answers)
 				_, err = op.Do(p)
 				require.Equal(t, c.isRefused, errors.Is(err, plan.ErrRefused), "%v", err)
 				require.Equal(t, c.isRefused, err != nil, "%v", err)
@@ -456,12 +456,12 @@ func TestTwinIsRefusedIfOneCheckOfALoopFails(t *testing.T) {
 			op, p := s.prepare(book)
 			_, _, err := op.Runner.Explain(s.T.Context(), p)
 			require.NoError(t, err)
-			data, err := p.(targetinfo.RunningRunbook).ReadForTwin(s.T.Context())
+			data, err := p.(target.RunningRunbook).ReadForTwin(s.T.Context())
 			require.NoError(t, err)
 
 			s.put("/drained/"+a, "", 0) // as in a twin
 			op, p = s.prepare(book)
-			p.(targetinfo.RunningRunbook).Rehearse(data.Answers)
+			p.(target.RunningRunbook).Rehearse(data.Answers)
 			_, err = op.Do(p)
 			require.ErrorIs(t, err, plan.ErrRefused)
 		})

@@ -5,24 +5,24 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // twinSettings are those of an execution on a twin.
 type twinSettings struct {
 	isRehearsal       bool
-	productionAnswers map[string]bool // see targetinfo.TwinData
+	productionAnswers map[string]bool // see target.TwinData
 }
 
-// Rehearse implements targetinfo.RunningRunbook.
+// Rehearse implements target.RunningRunbook.
 func (e *execution) Rehearse(productionAnswers map[string]bool) {
 	e.twinSettings = twinSettings{isRehearsal: true, productionAnswers: productionAnswers}
 	e.call.Resume = "" // a twin has no record
 }
 
-// ReadForTwin implements targetinfo.RunningRunbook. Its result has no value of a key.
-func (e *execution) ReadForTwin(ctx context.Context) (targetinfo.TwinData, error) {
-	data := targetinfo.TwinData{Keys: map[string]bool{}}
+// ReadForTwin implements target.RunningRunbook. Its result has no value of a key.
+func (e *execution) ReadForTwin(ctx context.Context) (target.TwinData, error) {
+	data := target.TwinData{Keys: map[string]bool{}}
 	for _, s := range slices.Concat(e.list.steps, e.list.finalSteps) {
 		if s.kind == localFunctionStep && !s.isInRehearsals {
 			data.Limits = append(data.Limits, "step "+string(s.id)+": a rehearsal calls no function on the admin host")
@@ -72,7 +72,7 @@ func withoutValues(c Check) Check {
 
 // addAnswers adds the result of each required check that would be another one without the values of its keys.
 // Checks with the same key, as in a loop over the hosts, share an answer: whether all of them hold.
-func (e *execution) addAnswers(data *targetinfo.TwinData) {
+func (e *execution) addAnswers(data *target.TwinData) {
 	data.Answers = map[string]bool{}
 	failing := map[string]bool{}
 	for _, required := range e.list.requirements {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -27,7 +26,7 @@ type Inputs struct {
 // A Builder has what Declaration.Build makes a procedure from: one call and its inputs.
 type Builder struct {
 	Inputs
-	targetinfo.Flags
+	Flags
 	Args []string
 }
 

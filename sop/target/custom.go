@@ -1,110 +1,79 @@
 package target
 
 import (
-	"cmp"
-	"context"
-	"slices"
-	"strconv"
-	"strings"
+	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
-// customTargets declares the targets that a user's program has registered.
-func customTargets() (all []Declaration) {
-	for _, c := range targetinfo.Registered() {
-		all = append(all, declareCustom(c))
-	}
-	return all
+// A Custom, which is sop.Target, declares a procedure of your own as a command, such as "patchHost HOST". Pass it to Register of
+// package cmd/cli. The command then has the options of a built-in procedure, and scenarios can run it.
+// Package sop/runbook makes one from a list of steps, which is simpler. For a planner, see docs/lab/go-planners.md.
+type Custom struct {
+	// Name is what the user types. It has letters, digits and hyphens, and begins with a lower-case letter.
+	Name string
+	// Summary completes a sentence that begins with the name, for the help.
+	Summary string
+	// Args names the arguments in capitals. All are required. If the first is HOST or HOSTS (a list with
+	// commas), a fault can name that host as "subject".
+	Args []string
+	// ArgHelp describes each of Args, for the help. It may be shorter than Args.
+	ArgHelp []string
+	// Options are its own options, besides those of every procedure.
+	Options []Option
+	// Safeguards declares the safeguards of your own that its plans can have, so that -waive and
+	// a scenario's expect.refusal accept their names.
+	Safeguards []OwnSafeguard
+	// Steps are the IDs of the steps that its plans can have, built-in ones included. Faults can start at
+	// these. If StepPromote or StepRemoveMember is among them, the lab expects the hosts of the inventory to
+	// be the members after a run. Otherwise it expects the same members as before.
+	Steps []plan.StepID
+	// LeavesStopped declares that a run leaves etcd stopped on the hosts of its first argument.
+	// Without it, a member that stays down is a violation.
+	LeavesStopped bool
+	// Files are the absolute paths of small files that its plans read, besides etcd's own. A View has them in
+	// Facts.Files of each inspected host.
+	Files []string
+	// Build returns the procedure for one call. It must change nothing, because dry runs call it too.
+	// An error is reported as a wrong argument, with ExitUsage, unless it is a *Refusal.
+	Build func(Call) (plan.Procedure, error)
+	// Runbook is set by package sop/runbook. It is nil for a planner.
+	Runbook *Runbook
 }
 
-func declareCustom(c targetinfo.Custom) Declaration {
-	example := strings.Join(slices.Concat([]string{"etcdrill", c.Name}, c.Args), " ")
-	d := Declaration{
-		Name:     c.Name,
-		Summary:  strings.TrimSuffix(c.Summary, "."),
-		About:    aboutCustom(c),
-		Flags:    customFlags(c),
-		Examples: []string{example + " -plan", example + " -rehearse", example},
-		Discards: true, // for all that is known
-		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			p, err := c.Build(customCall(c, b))
-			if err != nil {
-				return nil, err
-			}
-			return p.(plan.Procedure), nil
-		},
-	}
-	usual := map[string]string{"HOST": hostHelp, "HOSTS": "inventory names of the hosts, comma separated"}
-	for i, name := range c.Args {
-		arg := Arg{name, usual[name]}
-		if i < len(c.ArgHelp) {
-			arg.Help = cmp.Or(c.ArgHelp[i], arg.Help)
-		}
-		d.Args = append(d.Args, arg)
-	}
-	return d
+// HasSubject reports whether the first argument names hosts.
+func (c Custom) HasSubject() bool {
+	return len(c.Args) > 0 && (c.Args[0] == "HOST" || c.Args[0] == "HOSTS")
 }
 
-func aboutCustom(c targetinfo.Custom) string {
-	var sentences, safeguards []string
-	if len(c.Steps) > 0 {
-		sentences = append(sentences, "Its steps are: "+strings.Join(c.Steps, ", ")+".")
-	}
-	if c.Runbook != nil && len(c.Runbook.Calls) > 0 {
-		sentences = append(sentences, "It runs these procedures: "+strings.Join(c.Runbook.Calls, ", ")+".")
-	}
-	for _, s := range c.Safeguards {
-		safeguards = append(safeguards, s.Name)
-	}
-	if len(safeguards) > 0 {
-		sentences = append(sentences, "Its own safeguards are: "+strings.Join(safeguards, ", ")+".")
-	}
-	return strings.Join(sentences, " ")
+// An Option is an option of a [Custom], written -name=value.
+type Option struct {
+	Name     string // without the dash
+	Help     string // one line
+	IsSwitch bool   // it is true or false, and needs no value
 }
 
-func customFlags(c targetinfo.Custom) (own []Flag) {
-	for _, o := range c.Options {
-		flag := text(o.Name)
-		if o.IsSwitch {
-			flag = boolean(o.Name)
-		}
-		own = append(own, flag.about(o.Help))
-	}
-	if c.Runbook != nil {
-		own = append(own, resume(), soak())
-	}
-	return append(procedureFlags(append(own, confirm(), inventoryUpdate())...), twinData())
+// An OwnSafeguard names a safeguard of your own.
+type OwnSafeguard struct {
+	Name string // lower-case words with hyphens, such as not-primary
+	// Risk says what a waiver risks. If it is empty, the safeguard cannot be waived. It is the default
+	// for the Risk of each Safeguard with this name.
+	Risk string
 }
 
-func resume() Flag {
-	return choice("resume", targetinfo.ResumeContinue, targetinfo.ResumeRepeatStep, targetinfo.ResumeSkipStep,
-		targetinfo.ResumeStartOver, targetinfo.ResumeAbandon).
-		about("what to do with an unfinished run, if it does not continue by itself: " +
-			"continue, repeat-step, skip-step, start-over or abandon")
-}
+// A Call is what [Custom.Build] makes a procedure from.
+type Call struct {
+	Args []string // one for each of Custom.Args
+	// Options has the value of each of Custom.Options that was given. That of a switch is "true" or "false".
+	Options map[string]string
+	// Began is when the work began: now, or at the start of an interrupted run of the same command within
+	// the last hour. Use it instead of time.Now for a goal such as Restart.Since, so that a second run resumes.
+	Began time.Time
+	// Title is its name in the journal: the target, its arguments, and its own options.
+	Title string
 
-func customCall(c targetinfo.Custom, b Builder) targetinfo.Call {
-	call := targetinfo.Call{Args: b.Args, Options: map[string]string{}, Began: b.Began}
-	words := append([]string{c.Name}, b.Args...)
-	for _, o := range c.Options {
-		if !b.Has(o.Name) {
-			continue
-		}
-		value := b.Text(o.Name)
-		if o.IsSwitch {
-			value = strconv.FormatBool(b.Bool(o.Name))
-		}
-		call.Options[o.Name] = value
-		words = append(words, "-"+o.Name+"="+value)
-	}
-	call.Title = strings.Join(words, " ")
-	if c.Runbook == nil { // a runbook has a record of its own
-		call.Began = b.sinceRunOf(call.Title)
-		return call
-	}
-	call.Resume = b.Text("resume")
-	call.Soak = b.soak()
-	return call
+	// These are for a runbook.
+
+	Resume string        // the value of -resume
+	Soak   time.Duration // the pause between two members
 }

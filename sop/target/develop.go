@@ -1,7 +1,7 @@
 package target
 
-func developTargets() []Declaration {
-	return []Declaration{{
+func developTargets() []Target {
+	return []Target{{
 		Name: "test", Summary: "runs the quick tests",
 		Examples: []string{"go tool mage test"},
 	}, {

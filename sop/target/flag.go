@@ -14,21 +14,30 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
-// A Flag declares an option. command.Flag describes the fields that it has too.
+// A Flag is a command-line option, written -name=value.
 type Flag struct {
-	Name, Type, Beside, Help string
-	Check                    func(value string) error
-	Bare                     bool
-	Choices                  []string
-	More                     string // see more
-	Added                    int    // see addedIn
+	Name string
+	Type string // type of the magefile's parameter: "string", "int", "bool" or "time.Duration"
+	// Check validates a value. If it is nil, any value that is not empty is valid.
+	Check func(value string) error
+	// Beside names a flag that this one requires; empty for none.
+	Beside string
+	// Bare marks an optional argument, which Mage does not have: the value may be given
+	// without the flag's name, after the other arguments.
+	Bare bool
+	// Help is the line that describes it, and More a further sentence for the manual.
+	Help, More string
+	// Choices are all valid values, if there is a fixed list.
+	Choices []string
+
+	added int // see addedIn
 }
 
 // addedIn marks a flag that is newer than its target, with the number of the first release that
 // has it (docs/development/releases.md lists them). Callers pass flags by position, so it goes after
 // those of earlier releases, wherever it is declared.
 func (f Flag) addedIn(release int) Flag {
-	f.Added = release
+	f.added = release
 	return f
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-func inspectTargets() []Declaration {
-	return []Declaration{{
+func inspectTargets() []Target {
+	return []Target{{
 		Name: "clientEnv", Summary: `prints the environment for etcdctl, for eval "$(...)"`,
 		About: "The environment includes the login, if authentication is enabled.",
 		Flags: procedureFlags(

@@ -1,7 +1,7 @@
 package target
 
-func labTargets() []Declaration {
-	return []Declaration{{
+func labTargets() []Target {
+	return []Target{{
 		Name: "rehearse", Summary: "runs the drill: a cluster's whole life in a lab, under load and with a kill",
 		About: "It needs no inventory and touches no real cluster. To rehearse one procedure on a twin of your " +
 			"cluster, add `-rehearse` to that procedure.",

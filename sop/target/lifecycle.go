@@ -9,8 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-func lifecycleTargets() []Declaration {
-	return []Declaration{{
+func lifecycleTargets() []Target {
+	return []Target{{
 		Name: "createCluster", Summary: "creates the cluster that the inventory describes",
 		Flags: append(procedureFlags(
 			clean(),

@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-func maintenanceTargets() []Declaration {
-	return []Declaration{{
+func maintenanceTargets() []Target {
+	return []Target{{
 		Name: "reloadConfig", Summary: "updates every file that lists the endpoints",
 		Flags: append(procedureFlags(
 			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, "+
@@ -168,7 +167,7 @@ func buildDefrag(_ context.Context, b Builder) (_ plan.Procedure, err error) {
 	return p, err
 }
 
-func checkCompact(given targetinfo.Flags) error {
+func checkCompact(given Flags) error {
 	if given.Has("revision") == given.Has("keep") {
 		return errors.New("give either -revision=N or -keep=N")
 	}
@@ -184,7 +183,7 @@ func buildCompact(ctx context.Context, b Builder) (plan.Procedure, error) {
 	return procedure.Compact{Revision: v.Revision() - keep, Keep: keep}, err
 }
 
-func checkRotateCerts(given targetinfo.Flags) error {
+func checkRotateCerts(given Flags) error {
 	if given.Bool("clients") && view.Stride(given.Text("ca")) != view.Sign {
 		return errors.New("-clients requires -ca=sign")
 	}

@@ -3,13 +3,12 @@ package target
 import (
 	"context"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-func membershipTargets() []Declaration {
-	return []Declaration{{
+func membershipTargets() []Target {
+	return []Target{{
 		Name: "addMember", Summary: "adds hosts to the cluster, each as a learner first",
 		About: "It adds the learner, writes the host into the inventory, starts etcd, promotes the learner when it " +
 			"is in sync, and updates the endpoint lists of the clients.",
@@ -78,4 +77,4 @@ func membershipTargets() []Declaration {
 	}}
 }
 
-func addsHosts(targetinfo.Flags) targetinfo.Access { return targetinfo.AddsHosts }
+func addsHosts(Flags) Access { return AddsHosts }

@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-func outageTargets() []Declaration {
-	return []Declaration{{
+func outageTargets() []Target {
+	return []Target{{
 		Name: "stopCluster", Summary: "pauses Patroni and stops all members, for a planned outage",
 		About: "It saves a snapshot first. The members keep their data, and PostgreSQL keeps running.",
 		Flags: append(procedureFlags(), confirm()),

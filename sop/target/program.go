@@ -1,7 +1,7 @@
 package target
 
-func programTargets() []Declaration {
-	return []Declaration{{
+func programTargets() []Target {
+	return []Target{{
 		Name: "help", Summary: "lists the targets by purpose, or describes one target, safeguard or diagnosis",
 		Flags: []Flag{
 			bare(text("topic")).about("a target, a safeguard, the ID of a diagnosis, or one of targets, options, " +

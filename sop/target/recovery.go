@@ -3,14 +3,13 @@ package target
 import (
 	"context"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-func recoveryTargets() []Declaration {
-	return []Declaration{{
+func recoveryTargets() []Target {
+	return []Target{{
 		Name: "snapshot", Summary: "saves a backup of the key space to a file and verifies it",
 		About: "It reads from an up-to-date follower, checks the SHA-256 sum and every page, and writes a record beside the file.",
 		Args:  []Arg{{"FILE", "file to write; it must not exist"}},
@@ -80,11 +79,11 @@ func recoveryTargets() []Declaration {
 	}}
 }
 
-func snapshotAccess(given targetinfo.Flags) targetinfo.Access {
+func snapshotAccess(given Flags) Access {
 	if given.Bool("survivors") || given.Text("from") != "" {
-		return targetinfo.ReadsData
+		return ReadsData
 	}
-	return targetinfo.ReadsHosts
+	return ReadsHosts
 }
 
 func buildSnapshot(_ context.Context, b Builder) (plan.Procedure, error) {

@@ -1,7 +1,7 @@
 package target
 
-func scenarioTargets() []Declaration {
-	return []Declaration{{
+func scenarioTargets() []Target {
+	return []Target{{
 		Name: "fault:list", Summary: "lists the faults that -fault= takes, with their targets and parameters",
 		Examples: []string{"etcdrill fault:list"},
 		See:      "lab/faults.md",

@@ -116,7 +116,7 @@ func labHost() Flag {
 // references-reachable:10.10.10.9.
 func waivable(element string) error {
 	name, host, forHost := strings.Cut(element, ":")
-	if slices.Contains(safeguard.WaivableNames(), name) {
+	if slices.Contains(Waivable(), name) {
 		if forHost && host == "" {
 			return fmt.Errorf("%s needs a host after the colon", element)
 		}
@@ -125,11 +125,11 @@ func waivable(element string) error {
 	if name == "all" {
 		return errors.New("you cannot waive all safeguards; name each one")
 	}
-	if slices.ContainsFunc(safeguard.All(), func(d safeguard.Declaration) bool { return d.Name == name }) {
+	if slices.ContainsFunc(Safeguards(), func(d safeguard.Declaration) bool { return d.Name == name }) {
 		return fmt.Errorf("safeguard %s cannot be waived; run the command without it to see what to do instead", name)
 	}
 	hint := ""
-	if near, ok := textfmt.Nearest(name, safeguard.WaivableNames()); ok {
+	if near, ok := textfmt.Nearest(name, Waivable()); ok {
 		hint = fmt.Sprintf("; did you mean %s?", near)
 	}
 	return fmt.Errorf("%s is not a safeguard that can be waived%s", name, hint)

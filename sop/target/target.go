@@ -2,13 +2,14 @@ package target
 
 import (
 	"context"
+	"slices"
+	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
-// A Declaration is all that etcdrill knows about a target. Name, Summary and Examples are required.
-type Declaration struct {
+// A Target is all that etcdrill knows about a target. Name, Summary and Examples are required.
+type Target struct {
 	Name     string // as it is typed: "addMember", "lab:up"
 	Summary  string // completes a sentence that begins with the name
 	About    string // further sentences, with code marked as in Markdown
@@ -28,23 +29,27 @@ type Declaration struct {
 	// Build returns the procedure of a call. A target without it needs a handler in cmd/cli.
 	Build func(context.Context, Builder) (plan.Procedure, error)
 	// Check rejects flags of a procedure that contradict each other, before the inventory is read.
-	Check func(targetinfo.Flags) error
-	// Access is what a run of the procedure does on the hosts. The default is targetinfo.ChangesHosts.
-	Access func(targetinfo.Flags) targetinfo.Access
+	Check func(Flags) error
+	// Access is what a run of the procedure does on the hosts. The default is ChangesHosts.
+	Access func(Flags) Access
 	// ReadsAllJournals is set if Build needs the earlier runs of other targets too.
 	ReadsAllJournals bool
 
-	purpose string
+	// Purpose is the title of its group in the manual. All sets it.
+	Purpose string
 }
 
 // An Arg is a positional argument. HOSTS is a list, and a procedure's FILE is made absolute.
 type Arg struct{ Name, Help string }
 
-// All returns every declaration, in the order of the manual.
-func All() (all []Declaration) {
-	add := func(purpose string, group []Declaration) {
+// All returns every target, in the order of the manual.
+func All() (all []Target) {
+	add := func(purpose string, group []Target) {
 		for _, d := range group {
-			d.purpose = purpose
+			d.Purpose = purpose
+			d.Site = d.Site || d.IsProcedure()
+			d.Alone = d.Alone || d.Site
+			slices.SortStableFunc(d.Flags, func(a, b Flag) int { return a.added - b.added })
 			all = append(all, d)
 		}
 	}
@@ -62,26 +67,55 @@ func All() (all []Declaration) {
 	return all
 }
 
-// Named returns the declaration of a target. It is empty for an unknown name.
-func Named(name string) Declaration {
+// Named returns the target with a name. It is empty for an unknown name.
+func Named(name string) Target {
 	for _, d := range All() {
 		if d.Name == name {
 			return d
 		}
 	}
-	return Declaration{}
+	return Target{}
 }
 
-// Info returns the part of the declaration that only the front end needs.
-func (d Declaration) Info() targetinfo.Info {
-	info := targetinfo.Info{
-		Purpose: d.purpose, About: d.About, See: d.See, Examples: d.Examples, MoreAboutFlags: map[string]string{},
-		IsProcedure: d.Build != nil, Check: d.Check, Access: d.Access,
+// IsProcedure reports whether the target builds a procedure.
+func (t Target) IsProcedure() bool { return t.Build != nil }
+
+// ArgNames returns the names of the positional arguments, such as HOST.
+func (t Target) ArgNames() (names []string) {
+	for _, arg := range t.Args {
+		names = append(names, arg.Name)
 	}
-	for _, f := range d.Flags {
-		if f.More != "" {
-			info.MoreAboutFlags[f.Name] = f.More
-		}
-	}
-	return info
+	return names
 }
+
+// TakesList reports whether the last argument is a list. An empty list is accepted by the parser, and
+// refused by the procedure.
+func (t Target) TakesList() bool { return len(t.Args) > 0 && t.Args[len(t.Args)-1].Name == "HOSTS" }
+
+// OriginalFlags are the first of Flags: those that the target's function in cmd/targets has as
+// parameters. They never change.
+func (t Target) OriginalFlags() []Flag {
+	return slices.DeleteFunc(slices.Clone(t.Flags), func(f Flag) bool { return f.added != 0 })
+}
+
+// Flags are the flags that a call was given. command.Call implements it.
+type Flags interface {
+	Has(flag string) bool
+	Text(flag string) string
+	List(flag string) []string
+	Bool(flag string) bool
+	Override(flag string) *bool
+	Int(flag string) int
+	Duration(flag string) time.Duration
+}
+
+// Access is what a run of a procedure does on the hosts.
+type Access int
+
+// The kinds of access.
+const (
+	ChangesHosts Access = iota // it changes the hosts of the inventory, with sudo
+	AddsHosts                  // it also changes the hosts in its last argument, which the inventory may lack
+	ReadsHosts                 // it changes nothing, and needs no sudo
+	ReadsData                  // it reads data directories as root, even in a dry run
+)

@@ -16,12 +16,12 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/result"
-	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -51,7 +51,7 @@ func TestInterfaceOfReleases(t *testing.T) {
 func commandLines() (lines []string) {
 	// Every value that some flag has taken from a fixed list.
 	choices := strings.Fields("embedded loopback container edit patch none wait refuse ignore trust sign retire abandon")
-	for _, t := range command.Targets() {
+	for _, t := range target.All() {
 		lines = append(lines, fmt.Sprintf("target %s takes %d arguments", t.Name, len(t.Args)))
 		for _, f := range t.Flags {
 			line := fmt.Sprintf("flag %s -%s %s", t.Name, f.Name, f.Type)
@@ -69,7 +69,7 @@ func commandLines() (lines []string) {
 			}
 		}
 	}
-	for _, name := range command.Waivable() {
+	for _, name := range target.Waivable() {
 		lines = append(lines, "waiver "+name)
 	}
 	return lines
@@ -78,8 +78,8 @@ func commandLines() (lines []string) {
 // parameters describes what cli.Mage and the functions of cmd/targets take by position.
 // The compiler cannot see that two parameters of one type have changed places.
 func parameters() (lines []string) {
-	for _, t := range command.Targets() {
-		names := slices.Clone(t.Args)
+	for _, t := range target.All() {
+		names := t.ArgNames()
 		for i, f := range t.Flags {
 			if i < len(t.OriginalFlags()) {
 				names = append(names, f.Name)
@@ -138,7 +138,7 @@ func jsonKeys(path string, t reflect.Type) (lines []string) {
 
 // safeguardNames lists the declared safeguards, which another test compares with the procedures.
 func safeguardNames() (lines []string) {
-	for _, s := range command.Safeguards() {
+	for _, s := range target.Safeguards() {
 		lines = append(lines, "safeguard "+s.Name)
 	}
 	return lines

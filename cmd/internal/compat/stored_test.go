@@ -30,6 +30,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -207,7 +208,7 @@ func TestKeysOfClientEnv(t *testing.T) {
 	t.Setenv("INVENTORY", path)
 	var stdout, stderr strings.Builder
 	p := cli.Program{Args: []string{"etcdrill", "clientEnv", "-json"}, Stdout: &stdout, Stderr: &stderr}
-	calls, err := command.Parse(p.Args[1:], command.Targets())
+	calls, err := command.Parse(p.Args[1:], target.All())
 	require.NoError(t, err)
 	require.NoError(t, p.Run(t.Context(), calls[0]), stderr.String())
 	var printed map[string]any

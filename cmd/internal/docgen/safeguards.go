@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -14,7 +14,7 @@ import (
 func safeguardTables() string {
 	var b strings.Builder
 	topic := ""
-	for _, s := range command.Safeguards() {
+	for _, s := range target.Safeguards() {
 		if s.Topic != topic {
 			topic = s.Topic
 			fmt.Fprintf(&b, "\n### %s\n\n| safeguard | what it does | risk of waiving it |\n|---|---|---|\n", topic)

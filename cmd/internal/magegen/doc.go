@@ -1,4 +1,4 @@
-// Magegen writes the files that are derived from command.Targets: magefile.go, the same
+// Magegen writes the files that are derived from target.All: magefile.go, the same
 // targets for mage:import in cmd/targets, their names in package advice, and docs/reference/commands.md.
 // It lists the function of a new target as a deliberate export.
 //

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/manual"
-	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 //go:generate go run . ../../..
@@ -83,9 +83,9 @@ func main() {
 
 // generate returns the content of each file, by its path in the repository.
 func generate() (map[string][]byte, error) {
-	all := command.Targets()
+	all := target.All()
 	magefile, err1 := functions(magefileHeader, "Mage", all)
-	some := slices.DeleteFunc(slices.Clone(all), func(t command.Target) bool { return slices.Contains(notImportable, t.Name) })
+	some := slices.DeleteFunc(slices.Clone(all), func(t target.Target) bool { return slices.Contains(notImportable, t.Name) })
 	for i, t := range some {
 		some[i].Flags = t.OriginalFlags() // exported signatures do not change
 	}
@@ -100,7 +100,7 @@ func generate() (map[string][]byte, error) {
 }
 
 // functions returns Go source with a Mage function for each target, which calls run of package cli.
-func functions(header, run string, targets []command.Target) ([]byte, error) {
+func functions(header, run string, targets []target.Target) ([]byte, error) {
 	b := bytes.NewBufferString(header)
 	declared := map[string]bool{}
 	for _, t := range targets {
@@ -112,12 +112,12 @@ func functions(header, run string, targets []command.Target) ([]byte, error) {
 				fmt.Fprintf(b, "\n// %s has the targets %s:...\ntype %[1]s mg.Namespace\n", exported(namespace), namespace)
 			}
 		}
-		fmt.Fprintf(b, "\n// %s %s.\nfunc %s%[1]s(\nctx context.Context,\n", exported(name), t.Help, receiver)
+		fmt.Fprintf(b, "\n// %s %s.\nfunc %s%[1]s(\nctx context.Context,\n", exported(name), t.Summary, receiver)
 		call := []string{"ctx", strconv.Quote(t.Name)}
 		// Mage shows a parameter's comment only if it has a line of its own.
-		for i, arg := range t.Args {
-			fmt.Fprintf(b, "%s string, // %s\n", strings.ToLower(arg), t.ArgHelp[i])
-			call = append(call, strings.ToLower(arg))
+		for _, arg := range t.Args {
+			fmt.Fprintf(b, "%s string, // %s\n", strings.ToLower(arg.Name), arg.Help)
+			call = append(call, strings.ToLower(arg.Name))
 		}
 		for _, f := range t.Flags {
 			fmt.Fprintf(b, "%s *%s, // %s\n", f.Name, f.Type, f.Help)
@@ -129,7 +129,7 @@ func functions(header, run string, targets []command.Target) ([]byte, error) {
 }
 
 // adviceNames returns Go source with a constant for each target that advice can call.
-func adviceNames(targets []command.Target) ([]byte, error) {
+func adviceNames(targets []target.Target) ([]byte, error) {
 	b := bytes.NewBufferString(notice + "package advice\n\n// The targets that read the inventory or the cluster.\nconst (\n")
 	for _, t := range targets {
 		namespace, rest, _ := strings.Cut(t.Name, ":")

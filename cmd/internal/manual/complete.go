@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Cobra supplies the completion scripts and the protocol by which they ask the program
 // for candidates. It does not parse etcdrill's command lines.
-func completer(targets []command.Target) *cobra.Command {
+func completer(targets []target.Target) *cobra.Command {
 	return &cobra.Command{
 		Use: "etcdrill", DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
@@ -42,7 +43,7 @@ func Script(w io.Writer, shell string) error {
 }
 
 // Complete answers if args is the question of a completion script, and reports whether it is.
-func Complete(w io.Writer, args []string, targets []command.Target) (asked bool, err error) {
+func Complete(w io.Writer, args []string, targets []target.Target) (asked bool, err error) {
 	if len(args) == 0 || args[0] != cobra.ShellCompRequestCmd && args[0] != cobra.ShellCompNoDescRequestCmd {
 		return false, nil
 	}
@@ -55,13 +56,13 @@ func Complete(w io.Writer, args []string, targets []command.Target) (asked bool,
 
 // candidates returns what a word may become, each with its description after a tab, and
 // whether it may be the name of a file.
-func candidates(targets []command.Target, before []string, word string) (found []string, files bool) {
+func candidates(targets []target.Target, before []string, word string) (found []string, files bool) {
 	line := command.Line(before, targets)
 	if line == nil {
 		return targetNames(targets, word), false
 	}
 	t, _ := command.Find(line[0], targets) // Line has found it
-	if f, ok := t.Flag(word); ok && strings.HasPrefix(word, "-") && strings.Contains(word, "=") {
+	if f, ok := command.FindFlag(t, word); ok && strings.HasPrefix(word, "-") && strings.Contains(word, "=") {
 		_, value, _ := strings.Cut(word, "=")
 		return values(t, f, value)
 	}
@@ -79,7 +80,7 @@ func candidates(targets []command.Target, before []string, word string) (found [
 		return offer(found, word, "describe this target", dashes+"help"), false
 	}
 	last := before[len(before)-1]
-	if f, ok := t.Flag(last); ok && strings.HasPrefix(last, "-") && !strings.Contains(last, "=") && f.Type != "bool" {
+	if f, ok := command.FindFlag(t, last); ok && strings.HasPrefix(last, "-") && !strings.Contains(last, "=") && f.Type != "bool" {
 		return values(t, f, word)
 	}
 	switch t.Name {
@@ -91,20 +92,20 @@ func candidates(targets []command.Target, before []string, word string) (found [
 	return nil, slices.ContainsFunc(strings.Fields(signature(t))[1:], namesFile)
 }
 
-func targetNames(targets []command.Target, word string) (found []string) {
+func targetNames(targets []target.Target, word string) (found []string) {
 	for _, t := range targets {
-		found = offer(found, word, t.Help, t.Name, kebab(t.Name))
+		found = offer(found, word, t.Summary, t.Name, kebab(t.Name))
 	}
 	return found
 }
 
-func values(t command.Target, f command.Flag, word string) (found []string, files bool) {
+func values(t target.Target, f target.Flag, word string) (found []string, files bool) {
 	switch {
 	case f.Type == "bool":
 		return withPrefix(word, "true", "false"), false
 	case f.Name == "waive":
 		earlier := word[:strings.LastIndex(word, ",")+1]
-		for _, name := range command.Waivable() {
+		for _, name := range target.Waivable() {
 			found = append(found, withPrefix(word, earlier+name)...)
 		}
 		return found, false

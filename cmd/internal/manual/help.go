@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 const width = 80 // of help in a terminal
@@ -18,11 +19,11 @@ var startWith = []string{"status", "addMember", "removeMember", "migrate", "rehe
 
 // Overview lists the targets by purpose. called is what the user types before a target,
 // such as "go tool mage ".
-func Overview(targets []command.Target, called string) string {
+func Overview(targets []target.Target, called string) string {
 	var h help
 	h.paragraph("etcdrill administers etcd clusters, and tests its procedures in labs.")
 	h.section("Usage", called+"TARGET [ARGUMENTS] [OPTIONS]")
-	var first []command.Target
+	var first []target.Target
 	for _, name := range startWith {
 		if t, err := command.Find(name, targets); err == nil {
 			first = append(first, t)
@@ -54,7 +55,7 @@ var topics = []row{
 }
 
 // generalHelp returns the text of one of the topics that are no name.
-func generalHelp(topic string, targets []command.Target) (text string, found bool) {
+func generalHelp(topic string, targets []target.Target) (text string, found bool) {
 	var h help
 	switch topic {
 	case "targets":
@@ -78,7 +79,7 @@ func generalHelp(topic string, targets []command.Target) (text string, found boo
 const manualDir = "docs/"
 
 // Topic describes a general topic, a target, a safeguard or a diagnosis. Its error is command.ErrUsage.
-func Topic(name string, targets []command.Target, called string) (string, error) {
+func Topic(name string, targets []target.Target, called string) (string, error) {
 	if text, found := generalHelp(name, targets); found {
 		return text, nil
 	}
@@ -87,8 +88,8 @@ func Topic(name string, targets []command.Target, called string) (string, error)
 		return targetHelp(t, called), nil
 	}
 	var texts []string // a safeguard and a diagnosis can have the same name
-	all := command.Safeguards()
-	if i := slices.IndexFunc(all, func(s command.Safeguard) bool { return s.Name == name }); i >= 0 {
+	all := target.Safeguards()
+	if i := slices.IndexFunc(all, func(s safeguard.Declaration) bool { return s.Name == name }); i >= 0 {
 		texts = append(texts, safeguardHelp(all[i]))
 	}
 	if id := strings.Trim(name, "[]"); slices.Contains(diagnose.DiagnosisIDs(), id) { // status prints it in brackets
@@ -116,11 +117,11 @@ func withSimilarDiagnoses(err error, topic string) error {
 	return fmt.Errorf("%w\nDiagnoses with a similar name: %s", err, strings.Join(similar, ", "))
 }
 
-func targetHelp(t command.Target, called string) string {
+func targetHelp(t target.Target, called string) string {
 	var h help
 	h.paragraph(summary(t))
 	usage := called + signature(t)
-	if slices.ContainsFunc(t.Flags, func(f command.Flag) bool { return !f.Bare }) {
+	if slices.ContainsFunc(t.Flags, func(f target.Flag) bool { return !f.Bare }) {
 		usage += " [OPTIONS]"
 	}
 	h.section("Usage", usage)
@@ -129,13 +130,13 @@ func targetHelp(t command.Target, called string) string {
 	own, common := options(t)
 	h.table("Options", own)
 	h.table("Common options", common)
-	if see := targetinfo.Of(t).See; see != "" {
+	if see := t.See; see != "" {
 		h.paragraph("Manual: " + manualDir + see)
 	}
 	return h.text()
 }
 
-func safeguardHelp(s command.Safeguard) string {
+func safeguardHelp(s safeguard.Declaration) string {
 	var h help
 	h.paragraph(fmt.Sprintf("Safeguard %s %s.", s.Name, s.Checks))
 	if s.Risk == "" {
@@ -182,10 +183,10 @@ func (h *help) section(title string, lines ...string) {
 }
 
 // targets adds a section with one row for each target.
-func (h *help) targets(title string, all []command.Target) {
+func (h *help) targets(title string, all []target.Target) {
 	var rows []row
 	for _, t := range all {
-		rows = append(rows, row{signature(t), t.Help})
+		rows = append(rows, row{signature(t), t.Summary})
 	}
 	h.table(title, rows)
 }

@@ -4,20 +4,19 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
-	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A group collects the targets that have one purpose.
 type group struct {
 	purpose string
-	targets []command.Target
+	targets []target.Target
 }
 
 // groupsOf splits targets that are in the order of the manual.
-func groupsOf(targets []command.Target) (groups []group) {
+func groupsOf(targets []target.Target) (groups []group) {
 	for _, t := range targets {
-		purpose := targetinfo.Of(t).Purpose
+		purpose := t.Purpose
 		if len(groups) == 0 || groups[len(groups)-1].purpose != purpose {
 			groups = append(groups, group{purpose: purpose})
 		}
@@ -28,8 +27,8 @@ func groupsOf(targets []command.Target) (groups []group) {
 }
 
 // signature is a target's name with its arguments.
-func signature(t command.Target) string {
-	words := append([]string{t.Name}, t.Args...)
+func signature(t target.Target) string {
+	words := append([]string{t.Name}, t.ArgNames()...)
 	for _, f := range t.Flags {
 		if f.Bare {
 			words = append(words, "["+placeholder(t, f)+"]")
@@ -41,16 +40,15 @@ func signature(t command.Target) string {
 // A row is a term with its description.
 type row struct{ term, text string }
 
-func arguments(t command.Target) (rows []row) {
-	for i, name := range t.Args {
-		rows = append(rows, row{name, t.ArgHelp[i]})
+func arguments(t target.Target) (rows []row) {
+	for _, arg := range t.Args {
+		rows = append(rows, row{arg.Name, arg.Help})
 	}
 	return rows
 }
 
 // options describes the flags of a target: its own, and those that it shares with the procedures.
-func options(t command.Target) (own, common []row) {
-	info := targetinfo.Of(t)
+func options(t target.Target) (own, common []row) {
 	for _, f := range t.Flags {
 		term := "-" + f.Name
 		if f.Type != "bool" {
@@ -58,10 +56,10 @@ func options(t command.Target) (own, common []row) {
 		}
 		more, shared := commonOptions[f.Name]
 		text := f.Help
-		if more = strings.TrimSpace(more + " " + info.MoreAboutFlags[f.Name]); more != "" {
+		if more = strings.TrimSpace(more + " " + f.More); more != "" {
 			text += ". " + more
 		}
-		if shared && info.IsProcedure && info.MoreAboutFlags[f.Name] == "" {
+		if shared && t.IsProcedure() && f.More == "" {
 			common = append(common, row{term, text})
 		} else {
 			own = append(own, row{term, text})
@@ -71,7 +69,7 @@ func options(t command.Target) (own, common []row) {
 }
 
 // placeholder stands for the value of a flag.
-func placeholder(t command.Target, f command.Flag) string {
+func placeholder(t target.Target, f target.Flag) string {
 	switch {
 	case len(f.Choices) > 0:
 		return strings.Join(f.Choices, "|")
@@ -84,15 +82,15 @@ func placeholder(t command.Target, f command.Flag) string {
 }
 
 // summary is the first sentence about a target, with its longer description.
-func summary(t command.Target) string {
-	return strings.TrimSpace("`" + t.Name + "` " + t.Help + ". " + targetinfo.Of(t).About)
+func summary(t target.Target) string {
+	return strings.TrimSpace("`" + t.Name + "` " + t.Summary + ". " + t.About)
 }
 
 // examples returns the examples of a target, with their comments aligned if they fit.
-func examples(t command.Target, called string) (lines []string) {
+func examples(t target.Target, called string) (lines []string) {
 	var commands, comments []string
 	longest := 0
-	for _, e := range targetinfo.Of(t).Examples {
+	for _, e := range t.Examples {
 		line, comment, _ := strings.Cut(e, " # ")
 		line = strings.ReplaceAll(line, "etcdrill ", called)
 		commands, comments = append(commands, line), append(comments, comment)

@@ -8,30 +8,29 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func TestEveryTargetHasValidExamples(t *testing.T) {
 	call := regexp.MustCompile(`(?:etcdrill|go tool mage) ((?:'[^']*'|[^')|#])*)`)
 	word := regexp.MustCompile(`(?:'[^']*'|\S)+`)
-	for _, target := range command.Targets() {
-		info := targetinfo.Of(target)
-		require.NotEmpty(t, info.Examples, target.Name)
-		for _, example := range info.Examples {
+	for _, declared := range target.All() {
+		require.NotEmpty(t, declared.Examples, declared.Name)
+		for _, example := range declared.Examples {
 			words := word.FindAllString(call.FindStringSubmatch(example)[1], -1)
 			for i := range words {
 				words[i] = strings.ReplaceAll(words[i], "'", "")
 			}
-			require.NoError(t, command.Check(words, command.Targets()), example)
+			require.NoError(t, command.Check(words, target.All()), example)
 		}
 	}
 }
 
 func TestHelpIsCompleteAndFits(t *testing.T) {
-	targets := command.Targets()
+	targets := target.All()
 	overview := Overview(targets, "etcdrill ")
 	require.LessOrEqual(t, strings.Count(Overview(targets, "go tool mage "), "\n"), 50, overview)
 	all := overview
@@ -61,7 +60,7 @@ func TestHelpIsCompleteAndFits(t *testing.T) {
 }
 
 func TestHelpBeginsWithTheMainTargets(t *testing.T) {
-	_, listed, _ := strings.Cut(Overview(command.Targets(), "etcdrill "), "[OPTIONS]\n")
+	_, listed, _ := strings.Cut(Overview(target.All(), "etcdrill "), "[OPTIONS]\n")
 	var names []string
 	for _, m := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(listed, 5) {
 		names = append(names, m[1])
@@ -70,31 +69,31 @@ func TestHelpBeginsWithTheMainTargets(t *testing.T) {
 }
 
 func TestReferenceEscapesMarkdown(t *testing.T) {
-	targets := []command.Target{{Name: "lab:new", Help: "does <a|b>", Flags: []command.Flag{{Name: "colour", Type: "string", Help: "a|b *"}}}}
+	targets := []target.Target{{Name: "lab:new", Summary: "does <a|b>", Flags: []target.Flag{{Name: "colour", Type: "string", Help: "a|b *"}}}}
 	require.Contains(t, Reference(targets), "| `-colour=COLOUR` | a\\|b \\* |\n")
 }
 
 func TestHelpOfASafeguard(t *testing.T) {
-	text, err := Topic("spare", command.Targets(), "")
+	text, err := Topic("spare", target.All(), "")
 	require.NoError(t, err)
 	require.Contains(t, text, "-waive=spare -reason=TEXT")
-	text, err = Topic("quorum", command.Targets(), "")
+	text, err = Topic("quorum", target.All(), "")
 	require.NoError(t, err)
 	require.Contains(t, text, "cannot be waived")
-	_, err = Topic("fly", command.Targets(), "")
+	_, err = Topic("fly", target.All(), "")
 	require.ErrorIs(t, err, command.ErrUsage)
 }
 
 func TestHelpOfADiagnosis(t *testing.T) {
 	testenv.Slow(t)
 	for _, id := range diagnose.DiagnosisIDs() {
-		text, err := Topic(id, command.Targets(), "etcdrill ")
+		text, err := Topic(id, target.All(), "etcdrill ")
 		require.NoError(t, err)
 		require.Contains(t, text, "Diagnosis "+id+": ")
 		require.NotContains(t, text, id+": The cause is not known", "it must first say what was seen")
 		require.Regexp(t, `severity is \w+: \w`, text)
 	}
-	text, err := Topic("[quorum-lost]", command.Targets(), "etcdrill ")
+	text, err := Topic("[quorum-lost]", target.All(), "etcdrill ")
 	require.NoError(t, err)
 	require.Contains(t, text, "Fewer than a majority of the voters work")
 }
@@ -120,7 +119,7 @@ func TestCompletion(t *testing.T) {
 		"addMember h -rehearse -snapshot=": {files},
 	} {
 		var out strings.Builder
-		asked, err := Complete(&out, append([]string{"__completeNoDesc"}, strings.Split(line, " ")...), command.Targets())
+		asked, err := Complete(&out, append([]string{"__completeNoDesc"}, strings.Split(line, " ")...), target.All())
 		require.NoError(t, err)
 		require.True(t, asked)
 		got := strings.Fields(out.String())
@@ -130,7 +129,7 @@ func TestCompletion(t *testing.T) {
 }
 
 func TestHelpNamesSimilarDiagnoses(t *testing.T) {
-	_, err := Topic("no-quorum", command.Targets(), "etcdrill ")
+	_, err := Topic("no-quorum", target.All(), "etcdrill ")
 	require.ErrorIs(t, err, command.ErrUsage)
 	require.ErrorContains(t, err, "quorum-lost")
 }

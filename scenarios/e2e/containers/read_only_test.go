@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/image"
-	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 var everyPair = flag.Bool("every-pair", false, "TestReadOnlyCommands: also test the later pairs of minor versions")
@@ -79,12 +79,12 @@ func (s *site) readOnlyLines(t *testing.T, release, snapshot string) (lines [][]
 		"migrate HOSTS":  strings.Join(s.of(h10, h11, h13), ","),
 		"restore FILE":   snapshot,
 	}
-	for _, target := range command.Targets() {
+	for _, target := range target.All() {
 		if !target.Site {
 			continue
 		}
 		line := []string{target.Name}
-		for _, name := range target.Args {
+		for _, name := range target.ArgNames() {
 			value, ok := arguments[target.Name+" "+name]
 			if !ok {
 				value, ok = arguments[name]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/repository"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A test that builds a spec in Go does not show that an option reaches the code: -snapshot was broken that
@@ -19,14 +20,14 @@ func TestEveryOptionIsUsedOnACommandLine(t *testing.T) {
 	type option struct{ name, help string }
 	used := map[option]bool{}
 	for _, c := range testedCalls(t) {
-		target, err := command.Find(c.Target, command.Targets())
+		target, err := command.Find(c.Target, target.All())
 		require.NoError(t, err)
 		for _, f := range target.Flags {
 			used[option{f.Name, f.Help}] = used[option{f.Name, f.Help}] || c.Has(f.Name)
 		}
 	}
 	var unused []string
-	for _, target := range command.Targets() {
+	for _, target := range target.All() {
 		for _, f := range target.Flags {
 			if !used[option{f.Name, f.Help}] {
 				unused = append(unused, target.Name+" -"+f.Name)
@@ -55,7 +56,7 @@ func testedCalls(t *testing.T) (calls []command.Call) {
 	call := regexp.MustCompile(`(?m)^(?:(?:ends|exec|interrupted) .*?|export .*?|INVENTORY=.*?)?\betcdrill ((?:'[^'\n]*'|[^')|>\n])+)`)
 	word := regexp.MustCompile(`(?:'[^']*'|\S)+`)
 	for _, line := range call.FindAllStringSubmatch(strings.Join(scripts, "\n"), -1) {
-		if parsed, err := command.Parse(word.FindAllString(line[1], -1), command.Targets()); err == nil {
+		if parsed, err := command.Parse(word.FindAllString(line[1], -1), target.All()); err == nil {
 			calls = slices.Concat(calls, parsed)
 		}
 	}

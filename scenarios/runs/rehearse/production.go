@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/status/report"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // Production is what a rehearsal has read from the real cluster.
@@ -31,15 +31,9 @@ type Production struct {
 	Preflight Preflight
 	// Status is the cluster's status, for a rehearsal of its remedy.
 	Status report.Report
-
-	//lint:ignore U1000 targetinfo.TwinDataOf reaches it through an interface
-	forRunbook
+	// TwinData is what the twin of a runbook needs.
+	TwinData target.TwinData `json:"-"`
 }
-
-// forRunbook hides what only the twin of a runbook needs; see targetinfo.TwinDataOf.
-//
-//lint:ignore U1000 targetinfo.TwinDataOf reaches it through an interface
-type forRunbook = targetinfo.HiddenTwinData
 
 // A Preflight is the result of sop.Runner.Preflight.
 type Preflight struct {

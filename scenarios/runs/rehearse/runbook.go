@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // runbookSetup is the twinSetup of a target from package sop/runbook.
@@ -31,7 +31,7 @@ func runbookSetup() twinSetup {
 		},
 		adjust: func(rh *rehearsal, ex *execute.Executor, main *execute.Invocation) []execute.Step {
 			answers, _ := json.Marshal(rh.twinData().Answers) // a map of strings to bools always has a JSON form
-			env := map[string]string{targetinfo.EnvRehearsal: string(answers)}
+			env := map[string]string{target.EnvRehearsal: string(answers)}
 			maps.Copy(env, ex.Env)
 			ex.Env = env
 			if rh.production == nil || !rh.Serves() {
@@ -44,15 +44,15 @@ func runbookSetup() twinSetup {
 	}
 }
 
-func (rh *rehearsal) twinData() targetinfo.TwinData {
+func (rh *rehearsal) twinData() target.TwinData {
 	if rh.production == nil {
-		return targetinfo.TwinData{}
+		return target.TwinData{}
 	}
-	return *targetinfo.TwinDataOf(rh.production)
+	return rh.production.TwinData
 }
 
 // copyToTwin adds what the twin lacks. Its values and passwords stay.
-func copyToTwin(ctx context.Context, ex *execute.Executor, data targetinfo.TwinData) error {
+func copyToTwin(ctx context.Context, ex *execute.Executor, data target.TwinData) error {
 	leader, _, _, err := ex.Roles(ctx)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func copyKeys(ctx context.Context, c *clientv3.Client, hasLease map[string]bool)
 	return nil
 }
 
-func copyRoles(ctx context.Context, c *clientv3.Client, data targetinfo.TwinData) error {
+func copyRoles(ctx context.Context, c *clientv3.Client, data target.TwinData) error {
 	for role, permissions := range data.Roles {
 		if _, err := c.RoleAdd(ctx, role); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
 			return err
@@ -118,7 +118,7 @@ func copyRoles(ctx context.Context, c *clientv3.Client, data targetinfo.TwinData
 	return nil
 }
 
-func copyUsers(ctx context.Context, c *clientv3.Client, data targetinfo.TwinData) error {
+func copyUsers(ctx context.Context, c *clientv3.Client, data target.TwinData) error {
 	for user, roles := range data.Users {
 		if _, err := c.UserAdd(ctx, user, rand.Text()); err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
 			return err

@@ -5,13 +5,13 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A twinSetup is code that the rehearsal of a procedure needs beyond a copy of production and its
@@ -25,7 +25,7 @@ type twinSetup struct {
 
 // twinSetupOf returns the setup for a target.
 func twinSetupOf(name string) twinSetup {
-	if custom, _ := targetinfo.CustomNamed(name); custom.Runbook != nil {
+	if custom, _ := target.CustomNamed(name); custom.Runbook != nil {
 		return runbookSetup()
 	}
 	switch name {

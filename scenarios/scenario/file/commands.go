@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // commands reads before, run and after, in the order in which they run.
@@ -180,7 +181,7 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 		words = words[1:]
 	}
 	var names []string
-	targets := slices.DeleteFunc(slices.Clone(f.targets), func(t command.Target) bool { return !t.Site })
+	targets := slices.DeleteFunc(slices.Clone(f.targets), func(t target.Target) bool { return !t.Site })
 	for _, t := range targets {
 		names = append(names, t.Name)
 	}
@@ -209,7 +210,7 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 		f.fail(n, "a scenario already runs in a lab; remove -rehearse, and use the keys faults and snapshot")
 		return nil
 	}
-	takesConsent := slices.ContainsFunc(targets[i].Flags, func(f command.Flag) bool { return f.Name == "confirm" })
+	takesConsent := slices.ContainsFunc(targets[i].Flags, func(f target.Flag) bool { return f.Name == "confirm" })
 	runsAsWritten := !consent || f.sc.IsPortable
 	if takesConsent && !runsAsWritten && !has("-confirm") {
 		words = append(words, "-confirm=CONSENT")

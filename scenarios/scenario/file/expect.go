@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 func (f *reader) expectKeys() yamlKeys {
@@ -56,7 +57,7 @@ func (f *reader) exitStatus(n *yaml.Node) {
 
 func (f *reader) refusal(n *yaml.Node) {
 	var names []string
-	for _, s := range command.Safeguards() {
+	for _, s := range target.Safeguards() {
 		names = append(names, s.Name)
 	}
 	if name := f.text(n); name != "" && !slices.Contains(names, name) {

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
-	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A reader turns one YAML document into a Scenario. docs/lab/scenarios.md and
@@ -22,7 +22,7 @@ import (
 type reader struct {
 	yamlReader
 	sc      scenario.Scenario
-	targets []command.Target
+	targets []target.Target
 	// at has the value of each key that the file sets, those of expect included.
 	at  map[string]*yaml.Node
 	dir string // that paths are relative to
@@ -141,7 +141,7 @@ func parse(ctx context.Context, path string, content []byte, inventories *scenar
 	if len(roots) == 0 || !isScenario(roots[0]) {
 		return nil, errNotScenario
 	}
-	targets := command.Targets()
+	targets := target.All()
 	for _, root := range roots {
 		f := &reader{yamlReader: yamlReader{path: path}, targets: targets, at: map[string]*yaml.Node{}}
 		f.sc.Suites = []string{defaultSuite}

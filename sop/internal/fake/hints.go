@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // proseCall matches a target where a command begins. A target that is also an English word must
@@ -37,5 +38,5 @@ func ParseAdvisedCall(c advice.Command) error {
 			words[i] = flag + "=1"
 		}
 	}
-	return command.Check(words, command.Targets())
+	return command.Check(words, target.All())
 }

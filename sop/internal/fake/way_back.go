@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -171,7 +172,7 @@ func (g *Rig) GiveUp(ending string, start Baseline) {
 	}
 	call := GiveUpCommand(ending)
 	if call.IsCall() {
-		require.NoError(g.T, command.Check(call.Words(), command.Targets()), ending)
+		require.NoError(g.T, command.Check(call.Words(), target.All()), ending)
 		p, known := predict.ProcedureOf(call, g.examine())
 		require.True(g.T, known, ending)
 		op := g.Operator()

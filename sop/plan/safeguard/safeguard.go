@@ -1,9 +1,6 @@
 package safeguard
 
 import (
-	"slices"
-
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
@@ -28,7 +25,7 @@ type Declaration struct {
 	Recalls []fact.Fact
 }
 
-// All lists every safeguard, by topic. Those that a user's program has registered come last.
+// All lists every built-in safeguard, by topic.
 func All() (all []Declaration) {
 	for _, topic := range topics {
 		for _, d := range topic.safeguards {
@@ -38,9 +35,6 @@ func All() (all []Declaration) {
 	}
 	for _, d := range ofRunbooks {
 		all = append(all, Named(d.Name))
-	}
-	for _, s := range targetinfo.CustomSafeguards() {
-		all = append(all, Declaration{Name: s.Name, Topic: "Your own safeguards", Checks: "is a check of your own", Risk: s.Risk})
 	}
 	return all
 }
@@ -62,17 +56,6 @@ func Named(name string) Declaration {
 		}
 	}
 	return Declaration{}
-}
-
-// WaivableNames returns the sorted names of the safeguards that can be waived.
-func WaivableNames() (names []string) {
-	for _, d := range All() {
-		if d.Risk != "" {
-			names = append(names, d.Name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // OnHost returns the waiver of a safeguard for one host.

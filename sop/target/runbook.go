@@ -1,8 +1,7 @@
-package targetinfo
+package target
 
 import (
 	"context"
-	"fmt"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 )
@@ -13,17 +12,7 @@ type Runbook struct {
 	Calls []string
 	// Mistake is one in its declaration, or nil.
 	Mistake error
-	// Build replaces Custom.Build.
-	Build func(Call) (fmt.Stringer, error)
 }
-
-// HiddenRunbook holds a Runbook. A struct that embeds it gains no exported field or method.
-type HiddenRunbook struct{ hidden *Runbook }
-
-func (h *HiddenRunbook) runbook() **Runbook { return &h.hidden }
-
-// RunbookOf returns the Runbook of a *sop.Target, to read or to set it. It is nil for a planner.
-func RunbookOf(target interface{ runbook() **Runbook }) **Runbook { return target.runbook() }
 
 // The values of -resume.
 const (
@@ -59,11 +48,3 @@ type TwinData struct {
 	// Limits say what a rehearsal of the runbook leaves out.
 	Limits []string
 }
-
-// HiddenTwinData holds TwinData, as HiddenRunbook holds a Runbook.
-type HiddenTwinData struct{ hidden TwinData }
-
-func (h *HiddenTwinData) twinData() *TwinData { return &h.hidden }
-
-// TwinDataOf returns the TwinData of a *scenarios.Production, to read or to set it.
-func TwinDataOf(production interface{ twinData() *TwinData }) *TwinData { return production.twinData() }
