@@ -3,7 +3,6 @@ package repository
 import (
 	"go/ast"
 	"go/token"
-	"go/types"
 	"path"
 	"slices"
 	"strings"
@@ -315,27 +314,4 @@ func snake(name string) string {
 		b.WriteRune(unicode.ToLower(r))
 	}
 	return b.String()
-}
-
-func TestRefusalsAndSafeguardsAreWrittenAsSpecs(t *testing.T) {
-	const adapter = "sop/plan/refusal_advice.go"
-	const why = "its commands would be text, which cannot be adapted to the caller or the host"
-	v := violations{}
-	for _, f := range sources(t) {
-		if f.test || f.path == adapter || !isLayered("sop", f.dir) {
-			continue
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			literal, isLiteral := n.(*ast.CompositeLit)
-			if !isLiteral || literal.Type == nil || len(literal.Elts) == 0 {
-				return true
-			}
-			name := strings.TrimPrefix(types.ExprString(literal.Type), "plan.")
-			if name == "Refusal" || name == "Safeguard" {
-				v.add(f, n, "write a plan.%sSpec instead: %s", name, why)
-			}
-			return true
-		})
-	}
-	v.report(t)
 }

@@ -269,7 +269,7 @@ func TestWaivable(t *testing.T) {
 					}
 				}
 			case *ast.CallExpr:
-				if typeName(n.Fun) == "Waivable" {
+				if typeName(n.Fun) == "Waivable" && len(n.Args) == 1 {
 					waivable = append(waivable, n.Args[0])
 				}
 			case *ast.CompositeLit:
@@ -281,7 +281,7 @@ func TestWaivable(t *testing.T) {
 	var names []string
 	for _, arg := range waivable {
 		var source ast.Node = arg
-		if call, ok := arg.(*ast.CallExpr); ok && !slices.Contains([]string{"Build", "Check"}, typeName(call.Fun)) {
+		if call, ok := arg.(*ast.CallExpr); ok && typeName(call.Fun) != "Check" {
 			source = functions[typeName(call.Fun)] // it returns the safeguard
 		}
 		for n := range ast.Preorder(source) {

@@ -18,7 +18,7 @@ import (
 
 // printed returns a refusal as the end of a run prints it, on one line.
 func printed(r plan.Refusal, v view.View, prefix string) string {
-	r.Safeguard = "new-hosts"
+	r.Safeguard = "of-a-user"
 	text := output.Ending{Procedure: planned{}, Err: &r, Result: engine.Result{View: v}, Prefix: prefix}.Text()
 	text, _, _ = strings.Cut(text, "Safe to walk away")
 	_, text, _ = strings.Cut(text, "\n")

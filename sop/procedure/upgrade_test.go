@@ -239,7 +239,7 @@ func TestUpgradeAfterPromotions(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		trap(g)
 		r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "patch-level")
-		require.Equal(g.T, "first: `upgrade 3.5.37`", r.Hint.String())
+		require.Equal(g.T, "first: upgrade 3.5.37", r.Hint.String())
 		g.Must(procedure.Upgrade{Version: "3.5.35"})
 		// The members that were restarted last missed the updates from those restarted
 		// earlier.

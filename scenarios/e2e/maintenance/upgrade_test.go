@@ -76,7 +76,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		t.Parallel()
 		rig := promoted(t, "ours")
 		r := labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "patch-level")
-		require.Equal(t, "first: `upgrade 3.5.37`", r.Hint.String())
+		require.Equal(t, "first: upgrade 3.5.37", r.Hint.String())
 		labtest.MustRun(t, rig, labtest.Upgrade("3.5.37"))
 		runAll(t, rig, "3.5.37")
 
