@@ -34,7 +34,7 @@ func (e *execution) lookAhead(ctx context.Context, explain engine.Explainer) (er
 	for _, p := range slices.Concat(e.remainingParts(), e.finalParts()) {
 		switch s := p.steps[0]; {
 		case !p.isBuiltIn():
-			others = textfmt.AppendNew(others, p.Subjects()...)
+			others = textfmt.AppendNew(others, p.subjects()...)
 		case !e.isDecisive(p) && !e.isLeadingSnapshot(p):
 			var f forecast
 			var built plan.Procedure
@@ -47,7 +47,7 @@ func (e *execution) lookAhead(ctx context.Context, explain engine.Explainer) (er
 			e.forecasts[s] = f
 		}
 	}
-	if len(others) > len(e.decisive.Subjects()) {
+	if len(others) > len(e.decisive.subjects()) {
 		e.withOthers, err = e.site.Observe(ctx, fact.Scope(fact.EveryHost, fact.Subjects(others)))
 	}
 	return errors.Join(err, ctx.Err())

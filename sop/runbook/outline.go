@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -136,7 +135,7 @@ func (o *outline) addReboot(name string, v view.View) {
 
 // viewOf returns an observation that has the hosts of a part.
 func (o *outline) viewOf(p *part) view.View {
-	if len(p.Subjects()) == 0 || o.e.isDecisive(p) || o.e.withOthers.Taken.IsZero() {
+	if len(p.subjects()) == 0 || o.e.isDecisive(p) || o.e.withOthers.Taken.IsZero() {
 		return o.view
 	}
 	return o.e.withOthers
@@ -184,7 +183,7 @@ func (o *outline) addProcedure(p *part) (hasNothingToDo bool) {
 // isCertain reports whether the refusal of a later step must keep the run from beginning. It never keeps a step
 // that is under way from being finished, or a run from being abandoned.
 func (o *outline) isCertain(s *Step, refusal *plan.Refusal) bool {
-	if slices.ContainsFunc(o.e.list.steps, (*Step).isBegun) || o.e.call.Resume == targetinfo.ResumeAbandon {
+	if slices.ContainsFunc(o.e.list.steps, (*Step).isBegun) || o.e.call.Resume == target.ResumeAbandon {
 		return false
 	}
 	return !slices.ContainsFunc(o.earlier, func(earlier *Step) bool { return mayLift(earlier, s, refusal) })
@@ -194,7 +193,7 @@ func (o *outline) addForecast(p *part, f forecast) {
 	s := p.steps[0]
 	o.Stages = append(o.Stages, stagesOf(p, plan.Plan{Stages: f.stages()})...)
 	o.later = append(o.later, laterPart{s, f})
-	plan.Warn(&o.Plan, o.view, f.plan.Notes()...)
+	plan.Warn(&o.Plan, o.view, f.plan.Warnings...)
 	if consent := f.plan.Consent; consent != nil {
 		plan.Warn(&o.Plan, o.view, advice.Notef("%s asks for consent when its turn comes; its code is now %s", s.title, consent.Code))
 	}
@@ -223,7 +222,7 @@ func (o *outline) addOwnSteps(p *part) {
 	default:
 		f := forecast{plan: planned, view: v}
 		o.Stages = append(o.Stages, f.stages()...)
-		plan.Warn(&o.Plan, o.view, planned.Notes()...)
+		plan.Warn(&o.Plan, o.view, planned.Warnings...)
 		if !slices.ContainsFunc(o.earlier, (*Step).changesMembers) {
 			o.later = append(o.later, laterPart{p.steps[0], f})
 		}
