@@ -21,8 +21,8 @@ type hooks struct {
 	gate      *hook.Gate
 	mutant    runner.Mutant
 
-	isRehearsal       bool            // the lab is the twin of a runbook
-	productionAnswers map[string]bool // see target.TwinData
+	isRehearsal       bool // the lab is the twin of a runbook
+	productionAnswers target.TwinAnswers
 }
 
 // openHooks reads the test hooks from the environment. Outside a lab they are ignored

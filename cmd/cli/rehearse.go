@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,9 +79,6 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 		}
 	}
 	if needsTwin(spec.Production) {
-		if err := readForTwin(ctx, p, spec.Production); err != nil {
-			return failed(err)
-		}
 		if err := argsForTwin(spec.Args, p); err != nil {
 			return err
 		}
@@ -123,20 +121,28 @@ func argsForTwin(args []string, p plan.Procedure) (err error) {
 // is empty if no host and no member can be reached.
 func (s *session) readProduction(ctx context.Context, p plan.Procedure) (*rehearse.Production, error) {
 	fmt.Fprintln(s.Stderr, "reading production; nothing is changed there")
-	var pre rehearse.Preflight
+	production := &rehearse.Production{}
 	if p != nil { // first, because a capture inspects hosts that the real run would not know
-		pre = s.preflight(ctx, p)
+		production.Preflight = s.preflight(ctx, p)
 	}
-	c, err := describe.Capture(ctx, s.site.Observer(), plan.TraitsOf(p).Subjects...)
+	isRefused := production.Preflight.Problem != ""
+	if !isRefused {
+		if err := readForTwin(ctx, p, production); err != nil {
+			return nil, err
+		}
+	}
+	subjects := slices.Concat(plan.TraitsOf(p).Subjects, production.TwinData.Hosts)
+	c, err := describe.Capture(ctx, s.site.Observer(), subjects...)
 	if errors.Is(err, describe.ErrNothingToCapture) {
 		return &rehearse.Production{}, nil
 	}
 	if p != nil {
 		// A cluster that the procedure refuses may also be one that cannot be captured.
-		if pre.Problem != "" {
+		if isRefused {
 			err = ctx.Err()
 		}
-		return &rehearse.Production{Capture: c, Preflight: pre}, err
+		production.Capture = c
+		return production, err
 	}
 	if err != nil {
 		return nil, err

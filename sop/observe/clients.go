@@ -141,7 +141,6 @@ func rankedClients(h view.HostView, named []string, last view.View) []clients.Cl
 // Dependents asks a voter which clients use the cluster. It only reads, and needs no
 // quorum.
 func (s *Observer) Dependents(ctx context.Context, c Etcd) *view.Dependents {
-	const most = 8
 	d := &view.Dependents{Watchers: -1}
 	all, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
 	if err != nil {
@@ -151,18 +150,31 @@ func (s *Observer) Dependents(ctx context.Context, c Etcd) *view.Dependents {
 		return d
 	}
 	d.Keys = all.Count
-	page, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithLimit(10_000))
-	if err == nil {
-		for _, kv := range page.Kvs {
-			if kv.Lease != 0 && !strings.HasPrefix(string(kv.Key), view.LockKey) && len(d.Leased) < most {
-				d.Leased = append(d.Leased, string(kv.Key))
-			}
-		}
-	}
+	d.Leased = s.firstLeasedKeys(ctx, c)
 	if n, err := c.Watchers(ctx); err == nil {
 		d.Watchers = n
 	}
 	return d
+}
+
+// firstLeasedKeys names some keys of running clients. Of a large database, it searches only the beginning.
+func (s *Observer) firstLeasedKeys(ctx context.Context, c Etcd) (leased []string) {
+	const mostNamed, mostKeys, mostBytes = 8, 10_000, 32 << 20
+	keys, bytes := 0, 0
+	for kv, err := range KeysWithLeases(ctx, c.KV(), s.Deadlines[plan.Calling], "", clientv3.WithSerializable()) {
+		if err != nil {
+			break
+		}
+		if kv.Lease != 0 && !strings.HasPrefix(string(kv.Key), view.LockKey) {
+			leased = append(leased, string(kv.Key))
+		}
+		keys++
+		bytes += len(kv.Value)
+		if len(leased) == mostNamed || keys == mostKeys || bytes > mostBytes {
+			break
+		}
+	}
+	return leased
 }
 
 // readWatches queries a member for its open watches.

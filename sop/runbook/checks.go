@@ -42,14 +42,19 @@ type Check struct {
 	Holds func(ctx context.Context, s State) error
 
 	// A ready-made check may read the view of a host instead of a State.
-	inView   func(v view.View) error
+	inView   func(v view.View, host string) error
 	observes string
+	// query, if set, reads less than all keys below Prefix with their values.
+	query func(prefix string) keyQuery
+	// details are what its name and Prefix do not say about a wait for it.
+	details string
 }
 
 // A State is what a Check sees of etcd.
 type State struct {
 	Keys map[string]string // the values of the keys that begin with Check.Prefix
 
+	count int // of those keys, also if Keys has only the first
 	users func() map[string][]string
 }
 
@@ -67,12 +72,35 @@ func NoKeys(prefix string) Check {
 		Name:   "no-keys",
 		Risk:   "the runbook goes on although those keys exist, and a client may still use them",
 		Prefix: prefix,
+		query:  countBelow,
 		Holds: func(_ context.Context, s State) error {
-			if len(s.Keys) == 0 {
+			count := max(s.count, len(s.Keys))
+			if count == 0 {
 				return nil
 			}
 			names := slices.Sorted(maps.Keys(s.Keys))
-			return fmt.Errorf("%s has %s: %s", prefix, textfmt.Pluralize(len(names), "key"), plan.JoinFirstFew(names))
+			return fmt.Errorf("%s has %s: %s", prefix, textfmt.Pluralize(count, "key"), joinKeys(names, count))
+		},
+	}
+}
+
+// HasValue is the check has-value: the key exists, and has exactly this value. It can be waived. A message shows
+// the value that you give, and never the one that it finds.
+func HasValue(key, value string) Check {
+	return Check{
+		Name:    "has-value",
+		Risk:    "the runbook goes on although a key does not have the value that it expects",
+		Prefix:  key,
+		query:   oneKey,
+		details: " = " + value,
+		Holds: func(_ context.Context, s State) error {
+			switch found, exists := s.Keys[key]; {
+			case !exists:
+				return fmt.Errorf("the key %s does not exist, and should have the value %q", key, value)
+			case found != value:
+				return fmt.Errorf("the key %s has another value than %q", key, value)
+			}
+			return nil
 		},
 	}
 }
@@ -85,7 +113,7 @@ func NoPrimaryOn(host string) Check {
 		Risk:     "PostgreSQL accepts no writes until a failover has ended, which can lose the latest rows",
 		Host:     host,
 		observes: host,
-		inView: func(v view.View) error {
+		inView: func(v view.View, host string) error {
 			if err := checkNoPrimary(v, host); err != nil {
 				return fmt.Errorf("%w; switch over first", err)
 			}
@@ -107,7 +135,7 @@ func PostgresServesOn(host string) Check {
 		Name:     "postgres-serves",
 		Risk:     "the runbook goes on although a PostgreSQL instance is down",
 		observes: host,
-		inView:   func(v view.View) error { return checkInstances(v, host, activity.State.Serves) },
+		inView:   func(v view.View, host string) error { return checkInstances(v, host, activity.State.Serves) },
 	}
 }
 
@@ -140,7 +168,7 @@ func (c Check) observedHost() string { return cmp.Or(c.observes, c.Host) }
 // Once that next step has begun, it may be why the check fails. So a continued run does not check it again, unless
 // that step is marked with EveryRun. To check before each host, call Require in the loop.
 func (r *Runbook) Require(c Check) {
-	r.validate(c)
+	c = r.adopt(c)
 	switch {
 	case r.isFinal:
 		r.report("Require cannot be inside Finally")
@@ -152,7 +180,8 @@ func (r *Runbook) Require(c Check) {
 	r.requirements = append(r.requirements, required)
 }
 
-func (r *Runbook) validate(c Check) {
+// adopt reports the mistakes in a check, and prepares it for a rehearsal.
+func (r *Runbook) adopt(c Check) Check {
 	if !validName.MatchString(c.Name) {
 		r.report("the check's name %q is invalid: write lower-case words with hyphens, such as no-freeze", c.Name)
 	}
@@ -162,6 +191,9 @@ func (r *Runbook) validate(c Check) {
 	if c.Prefix != "" {
 		r.prefixes = append(r.prefixes, c.Prefix)
 	}
+	c.Host = r.inTwin(c.Host)
+	c.observes = r.inTwin(c.observes)
+	return c
 }
 
 // A requirement is a required check, with the steps that it guards.
@@ -265,7 +297,7 @@ func (e *execution) safeguardOf(c Check) plan.Safeguard {
 	}
 	s.Holds = func(v view.View) error {
 		err := e.evaluate(c, v)
-		if holds, isDecided := e.productionAnswers[c.key()]; isDecided {
+		if holds, isDecided := e.call.Twin.Checks[c.key()]; isDecided {
 			err = nil
 			if !holds {
 				err = errors.New("it fails on production, with the values that the twin lacks")
@@ -282,7 +314,7 @@ func (e *execution) safeguardOf(c Check) plan.Safeguard {
 // evaluate returns why a check does not hold. What cannot be read is such a reason.
 func (e *execution) evaluate(c Check, v view.View) error {
 	if c.inView != nil {
-		return c.inView(v)
+		return c.inView(v, c.observedHost())
 	}
 	var unread error
 	state := State{Keys: map[string]string{}}
@@ -295,11 +327,16 @@ func (e *execution) evaluate(c Check, v view.View) error {
 		return maps.Clone(auth.Users)
 	}
 	if c.Prefix != "" {
-		found, err := e.reads.keys(v, keyQuery{key: c.Prefix, isPrefix: true, withValues: true})
+		q := keyQuery{key: c.Prefix, isPrefix: true, withValues: true}
+		if c.query != nil {
+			q = c.query(c.Prefix)
+		}
+		found, err := e.reads.answer(v, q)
 		if err != nil {
 			return err
 		}
-		for _, kv := range found {
+		state.count = found.count
+		for _, kv := range found.first {
 			state.Keys[string(kv.Key)] = string(kv.Value)
 		}
 	}

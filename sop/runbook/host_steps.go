@@ -32,6 +32,7 @@ func (r *Runbook) Shell(id, host string, script constantString, values ...string
 // Its output goes to /var/log/etcdrill-command.log on the host. Plans show the arguments, so pass no secrets.
 // Do not stop etcd or reboot with a command: WhileStopped and Reboot have the safeguards for that.
 func (r *Runbook) Command(id, host string, args ...string) *Step {
+	host = r.inTwin(host)
 	if len(args) == 0 || args[0] == "" {
 		r.report("the command of step %s is empty", id)
 	}
@@ -51,6 +52,7 @@ func commandOn(name string, takesDown bool, args ...string) plan.Act {
 // WriteFile replaces a file on a host atomically. Its directory must exist. The owner is "user:group".
 // Plans leave out the content unless the mode lets everybody read it.
 func (r *Runbook) WriteFile(host, file, content, owner string, mode fs.FileMode) *Step {
+	host = r.inTwin(host)
 	user, group, _ := strings.Cut(owner, ":")
 	if user == "" || group == "" {
 		r.report("the owner %q is invalid: write user:group, such as root:root", owner)
@@ -84,6 +86,7 @@ func writeOn(name, file, content, user, group string, mode fs.FileMode) plan.Act
 // and serves again afterwards, as in WhileStopped. It is refused if the host has a member of another cluster.
 // To spare a primary, require [NoPrimaryOn].
 func (r *Runbook) Reboot(host string) *Step {
+	host = r.inTwin(host)
 	s := &Step{
 		kind:   rebootStep,
 		id:     "reboot",
@@ -131,7 +134,7 @@ func (r *Runbook) WhileStopped(host string, steps func()) {
 		r.report("WhileStopped cannot be inside WhileStopped or Finally")
 		return
 	}
-	r.beginBlock(host)
+	r.beginBlock(r.inTwin(host))
 	steps()
 	r.endBlock()
 }

@@ -43,13 +43,13 @@ func (r *Runbook) addChange(change etcdChange) *Step {
 	})
 }
 
+const putID plan.StepID = "put"
+
 // Put writes a key. Plans show the value, so write a secret with Etcd instead.
 func (r *Runbook) Put(key, value string) *Step {
-	if key == "" || strings.HasPrefix(key, ownKeys) {
-		r.report("the key %q is empty, or below %s, which is etcdrill's own", key, ownKeys)
-	}
+	r.validateKey(key)
 	return r.addChange(etcdChange{
-		id:      "put",
+		id:      putID,
 		kind:    plan.ActPutKey,
 		title:   fmt.Sprintf("put %s = %q", key, value),
 		etcdctl: []string{"put", "--", key, value},
@@ -58,13 +58,44 @@ func (r *Runbook) Put(key, value string) *Step {
 			return err
 		},
 		holds: func(e *execution, v view.View) error {
-			found, err := e.reads.keys(v, keyQuery{key: key, withValues: true})
+			found, err := e.reads.keys(v, oneKey(key))
 			if err == nil && (len(found) == 0 || string(found[0].Value) != value || found[0].Lease != 0) {
 				return fmt.Errorf("%s does not have that value", key)
 			}
 			return err
 		},
 	})
+}
+
+func (r *Runbook) validateKey(key string) {
+	if key == "" || strings.HasPrefix(key, ownKeys) {
+		r.report("the key %q is empty, or below %s, which is etcdrill's own", key, ownKeys)
+	}
+}
+
+// Delete deletes one key, if it exists. Safeguard keys-in-use refuses while it has a lease.
+func (r *Runbook) Delete(key string) *Step {
+	r.validateKey(key)
+	r.prefixes = append(r.prefixes, key)
+	s := r.addChange(etcdChange{
+		id:      "delete",
+		kind:    plan.ActDeleteKeys,
+		title:   "delete the key " + key,
+		etcdctl: []string{"del", "--", key},
+		apply: func(ctx context.Context, _ *execution, c *clientv3.Client) error {
+			_, err := c.Delete(ctx, key)
+			return err
+		},
+		holds: func(e *execution, v view.View) error {
+			found, err := e.reads.keys(v, oneKey(key))
+			if err == nil && len(found) > 0 {
+				return fmt.Errorf("%s exists", key)
+			}
+			return err
+		},
+	})
+	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(oneKey(key)) }
+	return s
 }
 
 // DeletePrefix deletes the keys below a prefix. That must end with a slash, so that /service/pg1/ spares
@@ -88,24 +119,24 @@ func (r *Runbook) DeletePrefix(prefix string) *Step {
 			return err
 		},
 		holds: func(e *execution, v view.View) error {
-			found, err := e.reads.keys(v, below(prefix))
-			if err == nil && len(found) > 0 {
-				return fmt.Errorf("%s has %s", prefix, textfmt.Pluralize(len(found), "key"))
+			found, err := e.reads.answer(v, countBelow(prefix))
+			if err == nil && found.count > 0 {
+				return fmt.Errorf("%s has %s", prefix, textfmt.Pluralize(found.count, "key"))
 			}
 			return err
 		},
 	})
 	s.deletes = prefix
-	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(prefix) }
+	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(leasedBelow(prefix)) }
 	r.guardDeletion(s)
 	return s
 }
 
-func (e *execution) keysAreUnused(prefix string) plan.Safeguard {
+func (e *execution) keysAreUnused(q keyQuery) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.KeysInUse, func(v view.View) error {
-		found, err := e.reads.keys(v, below(prefix))
+		found, err := e.reads.answer(v, q)
 		var leased []string
-		for _, kv := range found {
+		for _, kv := range found.first {
 			if kv.Lease != 0 {
 				leased = append(leased, string(kv.Key))
 			}
@@ -113,20 +144,33 @@ func (e *execution) keysAreUnused(prefix string) plan.Safeguard {
 		if len(leased) == 0 {
 			return err
 		}
+		show := advice.Etcdctl("get", "--keys-only", "--", q.key)
+		if q.isPrefix {
+			show = advice.Etcdctl("get", "--prefix", "--keys-only", "--", q.key)
+		}
 		return &plan.Refusal{
-			Found:  "a running client keeps " + plan.JoinFirstFew(leased),
-			Needed: "no key with a lease below " + prefix,
-			Show:   advice.Etcdctl("get", "--prefix", "--keys-only", "--", prefix),
+			Found:  "a running client keeps " + joinKeys(leased, found.count),
+			Needed: "no lease on a key that is deleted",
+			Show:   show,
 			Hint:   advice.Say("stop that client, and wait until its keys have expired"),
 		}
 	}))
 }
 
+// joinKeys lists the first of some keys, and counts the others.
+func joinKeys(names []string, count int) string {
+	names = names[:min(len(names), keysNamed)]
+	if count > len(names) {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), count-len(names))
+	}
+	return strings.Join(names, ", ")
+}
+
 // describeDeletion says how many keys a DeletePrefix would delete now.
 func (e *execution) describeDeletion(s *Step, v view.View) string {
-	found, err := e.reads.keys(v, below(s.deletes))
+	found, err := e.reads.answer(v, countBelow(s.deletes))
 	if err != nil {
 		return fmt.Sprintf("all keys below %s, which cannot be counted now (%v)", s.deletes, err)
 	}
-	return fmt.Sprintf("all keys below %s, which now has %s", s.deletes, textfmt.Pluralize(len(found), "key"))
+	return fmt.Sprintf("all keys below %s, which now has %s", s.deletes, textfmt.Pluralize(found.count, "key"))
 }

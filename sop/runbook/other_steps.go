@@ -30,7 +30,10 @@ const (
 // It is planned when its turn comes, with all its safeguards. A dry run plans only the first, and those after
 // a snapshot. Options for the whole run, such as -waive and -confirm, belong on the runbook's command line.
 func (r *Runbook) Run(procedure string, args ...string) *Step {
-	words := append([]string{procedure}, args...)
+	words := []string{procedure}
+	for _, arg := range args {
+		words = append(words, r.argInTwin(arg))
+	}
 	s := &Step{kind: builtInStep, id: plan.StepID(procedure), title: command.Quoted(words...)}
 	s.details = s.title
 	if r.stopped != nil {
@@ -129,13 +132,13 @@ func recoverAsError(err *error) {
 // WaitFor waits until a check holds. The step's ID is the check's name. Use it instead of Require for
 // something that earlier steps bring about. A rehearsal leaves out a wait for keys: their writer is not in the twin.
 func (r *Runbook) WaitFor(c Check) *Step {
-	r.validate(c)
+	c = r.adopt(c)
 	return r.add(&Step{
 		kind:    waitStep,
 		id:      plan.StepID(c.Name),
 		title:   "wait for " + c.Name,
 		host:    c.observedHost(),
-		details: c.Prefix,
+		details: c.Prefix + c.details,
 		timeout: waitTimeout,
 		holds: func(e *execution, v view.View) error {
 			if e.isRehearsal && c.Prefix != "" {

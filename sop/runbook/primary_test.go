@@ -12,7 +12,7 @@ func TestNoPrimaryOn(t *testing.T) {
 	answering := func(role, state string) *viewtest.Site {
 		return viewtest.New().Patroni("pg1", host, viewtest.Answering(role, state, ""))
 	}
-	row := viewtest.Rows(t, func(v view.View) bool { return NoPrimaryOn(host).inView(v) == nil })
+	row := viewtest.Rows(t, func(v view.View) bool { return NoPrimaryOn(host).inView(v, host) == nil })
 	row("the host has no PostgreSQL", viewtest.New(), true)
 	row("it has a replica", answering("replica", "running"), true)
 	row("it has a primary", answering("primary", "running"), false)

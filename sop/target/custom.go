@@ -76,4 +76,5 @@ type Call struct {
 
 	Resume string        // the value of -resume
 	Soak   time.Duration // the pause between two members
+	Twin   TwinAnswers   // zero outside of a rehearsal
 }

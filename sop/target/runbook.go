@@ -30,21 +30,40 @@ const EnvRehearsal = "ETCDRILL_REHEARSAL"
 // A RunningRunbook is the procedure of a call of a Runbook.
 type RunningRunbook interface {
 	// Rehearse says that the cluster is a twin, and that this machine's files and services are production's.
-	// It gets the Answers of the TwinData.
-	Rehearse(productionAnswers map[string]bool)
+	Rehearse(production TwinAnswers)
 	// HasResumed reports whether a run has applied its -resume to the record.
 	HasResumed() bool
 	// ReadForTwin reads what a twin needs. A dry run or a preflight check must have come first.
 	ReadForTwin(ctx context.Context) (TwinData, error)
 }
 
-// TwinData is what a runbook reads or changes in etcd, without the values of keys and without passwords.
+// TwinData is what the twin of a runbook needs beyond a capture. It has no password, and no value of a key that the
+// runbook does not state itself.
 type TwinData struct {
-	Keys  map[string]bool                 // by name, whether it has a lease
+	// Calls are the command lines of its built-in procedures. The twin is prepared for each as if it ran alone.
+	Calls [][]string
+	// Hosts are those that its steps name, and that a capture would leave out.
+	Hosts []string
+	Keys  map[string]TwinKey
 	Users map[string][]string             // roles by user
 	Roles map[string][]*authpb.Permission // permissions by role
-	// Answers say whether a check holds on production, for the checks that depend on the values of keys.
-	Answers map[string]bool
 	// Limits say what a rehearsal of the runbook leaves out.
-	Limits []string
+	Limits  []string
+	Answers TwinAnswers
+}
+
+// A TwinKey is a key of production as a twin gets it.
+type TwinKey struct {
+	Value    string
+	HasLease bool
+}
+
+// TwinAnswers are what a runbook cannot find out in a twin.
+type TwinAnswers struct {
+	// Checks say whether a check holds on production, for the checks that depend on the values of keys.
+	Checks map[string]bool
+	// Variables are those of the inventory that it has asked for, by host and name.
+	Variables map[string]map[string]string
+	// Renamed has the twin's names for the hosts and files of production that have another name there.
+	Renamed map[string]string
 }

@@ -21,17 +21,17 @@ type twinEtcds struct {
 	warnings []string
 }
 
-// etcdsFor builds production's etcd versions and the target of an upgrade, if there is one. A
+// etcdsFor builds production's etcd versions and the targets of upgrades, if there are any. A
 // version of production that cannot be built is replaced by the nearest that can. An upgrade
 // needs its own target, and must start from production's minor version.
-func etcdsFor(ctx context.Context, cache string, log io.Writer, production []string, target string) (e twinEtcds, err error) {
+func etcdsFor(ctx context.Context, cache string, log io.Writer, production, targets []string) (e twinEtcds, err error) {
 	e.standIn = map[string]string{}
-	if e.paths, err = rig.Etcds(ctx, cache, log, ListOf(target)...); err != nil {
+	if e.paths, err = rig.Etcds(ctx, cache, log, targets...); err != nil {
 		return e, err
 	}
 	for _, version := range slices.Compact(slices.Sorted(slices.Values(production))) {
 		var failed error
-		for _, candidate := range append([]string{version}, standInsFor(version, target)...) {
+		for _, candidate := range append([]string{version}, standInsFor(version, cmp.Or(targets...))...) {
 			built, err := rig.Etcds(ctx, cache, log, candidate)
 			if err == nil {
 				maps.Copy(e.paths, built)

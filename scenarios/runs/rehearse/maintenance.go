@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -30,8 +31,8 @@ const maxTwinRevisions = 1000
 
 // planCompaction decides how many revisions the twin writes and compacts. It needs revisions of its own,
 // because a restore keeps no history.
-func (rh *rehearsal) planCompaction(spec RehearseSpec) error {
-	discarded, err := discardedRevisions(rh.args, spec.Revision)
+func (rh *rehearsal) planCompaction(call []string, spec RehearseSpec) error {
+	discarded, err := discardedRevisions(call, spec.Revision)
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func numberFlag(args []string, name string) (value int64, isSet bool) {
 }
 
 // withHistory first writes revisions, and makes the command compact exactly those.
-func (rh *rehearsal) withHistory(_ *execute.Executor, main *execute.Invocation) []execute.Step {
+func (rh *rehearsal) withHistory(call []string, _ *execute.Executor, main *execute.Invocation) []execute.Step {
 	var lastWritten int64
 	write := func(ctx context.Context, ex *execute.Executor) (err error) {
 		lastWritten, err = writeRevisions(ctx, ex, rh.revisions)
@@ -77,17 +78,19 @@ func (rh *rehearsal) withHistory(_ *execute.Executor, main *execute.Invocation) 
 	}
 	main.Args = nil
 	main.LateArgs = func() []string {
-		return append(withoutFlags(rh.args, "revision", "keep"), fmt.Sprintf("-revision=%d", lastWritten))
+		return append(withoutFlags(call, "revision", "keep"), fmt.Sprintf("-revision=%d", lastWritten))
 	}
 	return []execute.Step{execute.Action{Name: "write a history to compact", Do: write}}
 }
 
 // withEarlierPhases runs the phases of a CA rotation that precede the rehearsed one.
-func (rh *rehearsal) withEarlierPhases(_ *execute.Executor, main *execute.Invocation) []execute.Step {
-	phase := judge.CAPhase(rh.args)
-	if phase != "" {
-		main.Args = rig.WithWaivers(rh.args, "unknown-clients")
+func (rh *rehearsal) withEarlierPhases(call []string, _ *execute.Executor, main *execute.Invocation) []execute.Step {
+	phase := judge.CAPhase(call)
+	if phase == "" || rh.hasCAPhase {
+		return nil // an earlier step of the same list has begun the rotation
 	}
+	rh.hasCAPhase = true
+	main.Args = rig.WithWaivers(main.Args, "unknown-clients")
 	trust := execute.Invocation{Command: "rotateCerts -ca=trust"}
 	sign := execute.Invocation{Command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
 	switch phase {
@@ -100,7 +103,7 @@ func (rh *rehearsal) withEarlierPhases(_ *execute.Executor, main *execute.Invoca
 }
 
 // withAlarms raises RehearseSpec.Alarms just before the command, while the load is running.
-func (rh *rehearsal) withAlarms(ex *execute.Executor, main *execute.Invocation) []execute.Step {
+func (rh *rehearsal) withAlarms(_ []string, ex *execute.Executor, main *execute.Invocation) []execute.Step {
 	main.LimitGaps = false // an alarm blocks all writes
 	main.Begin = func(ctx context.Context, _ []string) error {
 		for _, a := range rh.alarms {
@@ -118,16 +121,36 @@ func (rh *rehearsal) withAlarms(ex *execute.Executor, main *execute.Invocation) 
 }
 
 // leavesStopped makes the final checks skip the members that the command stops.
-func (rh *rehearsal) leavesStopped(_ *execute.Executor, main *execute.Invocation) []execute.Step {
+func (rh *rehearsal) leavesStopped(_ []string, _ *execute.Executor, main *execute.Invocation) []execute.Step {
 	main.Check = func(ctx context.Context, ex *execute.Executor, _ rig.Outcome) error {
-		args, err := ex.Fill(ctx, rh.args)
-		if err != nil {
-			return err
+		stopped, err := ex.Fill(ctx, hostsLeftStopped(rh.calls()))
+		if len(stopped) > 0 {
+			ex.ExpectStopped(stopped)
 		}
-		ex.ExpectStopped(strings.Split(args[1], ","))
-		return nil
+		return err
 	}
 	return nil
+}
+
+// hostsLeftStopped returns the hosts whose members some calls stop, unless a later one starts or removes them.
+func hostsLeftStopped(calls [][]string) (stopped []string) {
+	for _, call := range calls {
+		var named []string
+		if len(call) > 1 {
+			named = strings.Split(call[1], ",")
+		}
+		switch call[0] {
+		case "stopMember":
+			stopped = append(stopped, named...)
+		case "startMember", "repairMember", "removeMember", "replaceMember":
+			stopped = slices.DeleteFunc(stopped, func(host string) bool { return slices.Contains(named, host) })
+		case "startCluster":
+			stopped = nil
+		default:
+			stopped = append(stopped, scenario.HostsLeftStopped(call)...)
+		}
+	}
+	return stopped
 }
 
 // removeClientEnv removes etcdctl's environment file from the members' hosts.

@@ -152,9 +152,11 @@ func (spec RehearseSpec) rerun() string { return "etcdrill " + command.Quoted(sp
 type rehearsal struct {
 	rig.Twin
 	procedure scenario.Procedure
-	setup     twinSetup
 	args      []string // the procedure's command line
 	revisions int      // number of revisions to write for a compaction to discard
+	// restoredFile is the file that a restore names, and Snapshot is the twin's copy of it.
+	restoredFile string
+	hasCAPhase   bool // the twin has been prepared for a phase of a CA rotation
 
 	// Of a twin that is built from a capture:
 	production *Production
@@ -183,17 +185,19 @@ func newRehearsal(spec RehearseSpec) (*rehearsal, error) {
 		return nil, errors.New("no procedure to rehearse")
 	}
 	rh.procedure = scenario.ProcedureOf(rh.args[0])
-	setup := twinSetupOf(rh.args[0])
-	rh.setup = setup
 	if spec.Production == nil {
 		if err := rh.fromInventory(spec); err != nil {
 			return nil, err
 		}
 	}
-	rh.Limits = append(rh.Limits, ListOf(rh.procedure.RehearsalCaveat)...)
-	if setup.prepare != nil {
-		if err := setup.prepare(rh, spec); err != nil {
-			return nil, err
+	for _, call := range rh.calls() {
+		if caveat := scenario.ProcedureOf(call[0]).RehearsalCaveat; caveat != "" {
+			rh.Limits = textfmt.AppendNew(rh.Limits, caveat)
+		}
+		if prepare := rh.setupOf(call).prepare; prepare != nil {
+			if err := prepare(rh, call, spec); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if spec.Snapshot == "" {
@@ -213,7 +217,7 @@ func newRehearsal(spec RehearseSpec) (*rehearsal, error) {
 
 // rigSpec builds the twin's etcd versions, and returns its lab.
 func (rh *rehearsal) rigSpec(ctx context.Context, spec RehearseSpec) (rig.Spec, error) {
-	versions, target := ListOf(rh.version), ""
+	versions := ListOf(rh.version)
 	var c capture.Capture
 	if rh.production != nil {
 		c = *rh.production.Capture
@@ -222,10 +226,7 @@ func (rh *rehearsal) rigSpec(ctx context.Context, spec RehearseSpec) (rig.Spec, 
 			versions = append(versions, ListOf(h.Version)...)
 		}
 	}
-	if rh.procedure.ChangesVersion && len(rh.args) > 1 && rig.HasEtcd(strings.TrimPrefix(rh.args[1], "v")) { // else the procedure refuses it
-		target = strings.TrimPrefix(rh.args[1], "v")
-	}
-	etcds, err := etcdsFor(ctx, spec.Cache, spec.Report, versions, target)
+	etcds, err := etcdsFor(ctx, spec.Cache, spec.Report, versions, rh.upgradeTargets())
 	if err != nil {
 		return rig.Spec{}, err
 	}
@@ -250,6 +251,30 @@ func (rh *rehearsal) rigSpec(ctx context.Context, spec RehearseSpec) (rig.Spec, 
 	r = rh.Captured.RigSpec(r)
 	rh.Limits = append(rh.Limits, rh.Captured.Limits...)
 	return r, nil
+}
+
+// upgradeTargets returns the versions that the command installs. It refuses one that no lab has.
+func (rh *rehearsal) upgradeTargets() (targets []string) {
+	for _, call := range rh.calls() {
+		if !scenario.ProcedureOf(call[0]).ChangesVersion || len(call) < 2 {
+			continue
+		}
+		if target := strings.TrimPrefix(call[1], "v"); rig.HasEtcd(target) {
+			targets = textfmt.AppendNew(targets, target)
+		}
+	}
+	return targets
+}
+
+// effectOnCluster reports whether the command takes the whole cluster down, and whether it leaves it so.
+func (rh *rehearsal) effectOnCluster() (replaces, ends bool) {
+	for _, call := range rh.calls() {
+		if p := scenario.ProcedureOf(call[0]); p.WholeCluster && p.Subject == nil {
+			replaces = true
+			ends = p.EndsCluster
+		}
+	}
+	return replaces, ends
 }
 
 // asOf describes a snapshot's revision and, if known, the time at which it was taken.
@@ -291,20 +316,22 @@ func (rh *rehearsal) phases(_ context.Context, ex *execute.Executor) (execute.Ph
 		main := rh.remedyAction()
 		return execute.Phases{SetUp: all, Test: append([]execute.Step{main}, rh.afterwards(main.UnderLoad)...)}, nil
 	}
-	setup, replaces := rh.setup, rh.procedure.WholeCluster && rh.procedure.Subject == nil
+	replaces, ends := rh.effectOnCluster()
 	main := execute.Invocation{
 		Name: strings.Join(rh.args, " "), Args: rh.args, Main: true, MayRefuse: true, Quiet: loadAlone, AfterHealthInterval: !replaces, UnderLoad: rh.Serves() && !replaces,
 		LimitGaps: rh.Data == nil && rh.Healthy(), // with production's data, all members share one disk, so gaps have no limit
 	}
-	if rh.procedure.EndsCluster && rh.Serves() {
+	if ends && rh.Serves() {
 		all = append(all, execute.LoadAlone(loadAlone))
 	}
-	if setup.adjust != nil {
-		all = append(all, setup.adjust(rh, ex, &main)...)
+	for _, call := range rh.calls() {
+		if adjust := rh.setupOf(call).adjust; adjust != nil {
+			all = append(all, adjust(rh, call, ex, &main)...)
+		}
 	}
 	all = append(all, rh.preflight(&main))
 	test := []execute.Step{main}
-	if !rh.procedure.EndsCluster {
+	if !ends {
 		test = append(test, rh.afterwards(main.UnderLoad)...)
 	}
 	return execute.Phases{SetUp: all, Test: test}, nil

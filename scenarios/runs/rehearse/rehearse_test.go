@@ -31,11 +31,11 @@ func TestStandInsForEtcd(t *testing.T) {
 		require.Equal(t, c.want, standInsFor(c.production, c.to), "%+v", c)
 	}
 	var log strings.Builder
-	etcds, err := etcdsFor(t.Context(), "/dev/null/none", &log, []string{"3.6.4"}, "")
+	etcds, err := etcdsFor(t.Context(), "/dev/null/none", &log, []string{"3.6.4"}, nil)
 	require.NoError(t, err)
 	require.Equal(t, machine.EmbeddedVersion(), etcds.standIn["3.6.4"])
 	require.Contains(t, log.String(), "warning: production's etcd 3.6.4: it could not be built here")
-	_, err = etcdsFor(t.Context(), "/dev/null/none", &log, []string{"3.6.4"}, machine.EmbeddedVersion())
+	_, err = etcdsFor(t.Context(), "/dev/null/none", &log, []string{"3.6.4"}, []string{machine.EmbeddedVersion()})
 	require.ErrorContains(t, err, "the twin needs production's etcd 3.6.4")
 }
 

@@ -15,13 +15,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/scenarios/execute"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/target"
 )
 
-// runbookSetup is the twinSetup of a target from package sop/runbook.
+// runbookSetup is the twinSetup of a target from package sop/runbook, or of any other list of steps. The setups of
+// its built-in procedures come first.
 func runbookSetup() twinSetup {
 	return twinSetup{
-		prepare: func(rh *rehearsal, _ RehearseSpec) error {
+		prepare: func(rh *rehearsal, _ []string, _ RehearseSpec) error {
 			data := rh.twinData()
 			rh.Limits = append(rh.Limits, slices.Compact(slices.Sorted(slices.Values(data.Limits)))...)
 			if len(data.Keys) > 0 {
@@ -29,8 +31,8 @@ func runbookSetup() twinSetup {
 			}
 			return nil
 		},
-		adjust: func(rh *rehearsal, ex *execute.Executor, main *execute.Invocation) []execute.Step {
-			answers, _ := json.Marshal(rh.twinData().Answers) // a map of strings to bools always has a JSON form
+		adjust: func(rh *rehearsal, _ []string, ex *execute.Executor, main *execute.Invocation) []execute.Step {
+			answers, _ := json.Marshal(rh.twinAnswers(ex.Rig.Backend.Here)) // it has only maps of plain values
 			env := map[string]string{target.EnvRehearsal: string(answers)}
 			maps.Copy(env, ex.Env)
 			ex.Env = env
@@ -42,6 +44,37 @@ func runbookSetup() twinSetup {
 			return []execute.Step{execute.Action{Name: "copy the names of keys, users and roles", UnderLoad: main.UnderLoad, Do: copyData}}
 		},
 	}
+}
+
+// isList reports whether the command runs a list of steps, as a runbook does.
+func (rh *rehearsal) isList() bool {
+	custom, _ := target.CustomNamed(rh.args[0])
+	return custom.Runbook != nil || len(rh.twinData().Calls) > 0
+}
+
+// twinAnswers returns production's answers for the hosts that the twin has, with their names there.
+func (rh *rehearsal) twinAnswers(inLab func(string) string) target.TwinAnswers {
+	production := rh.twinData().Answers
+	answers := target.TwinAnswers{
+		Checks:    production.Checks,
+		Variables: map[string]map[string]string{},
+		Renamed:   map[string]string{},
+	}
+	for _, name := range slices.Concat(rh.Members, rh.Spares) {
+		if rh.Captured != nil && rh.Captured.LeavesOut(name) {
+			continue
+		}
+		if inLab(name) != name {
+			answers.Renamed[name] = inLab(name)
+		}
+		if variables := production.Variables[name]; variables != nil {
+			answers.Variables[inLab(name)] = variables
+		}
+	}
+	if rh.restoredFile != "" {
+		answers.Renamed[rh.restoredFile] = rh.Snapshot.Path
+	}
+	return answers
 }
 
 func (rh *rehearsal) twinData() target.TwinData {
@@ -68,7 +101,9 @@ func copyToTwin(ctx context.Context, ex *execute.Executor, data target.TwinData)
 	}
 	keys := maps.Clone(data.Keys)
 	if ex.Postgres != nil && ex.Postgres.Database != nil { // an empty value would mislead the lab's own Patroni
-		maps.DeleteFunc(keys, func(key string, _ bool) bool { return strings.HasPrefix(key, ex.Postgres.Database.Prefix) })
+		maps.DeleteFunc(keys, func(key string, _ target.TwinKey) bool {
+			return strings.HasPrefix(key, ex.Postgres.Database.Prefix)
+		})
 	}
 	if err := errors.Join(copyKeys(ctx, c, keys), copyRoles(ctx, c, data), copyUsers(ctx, c, data)); err != nil {
 		return fmt.Errorf("give the twin what the runbook reads: %w", err)
@@ -76,9 +111,9 @@ func copyToTwin(ctx context.Context, ex *execute.Executor, data target.TwinData)
 	return nil
 }
 
-// copyKeys writes empty keys. Those that have a lease in production get one that outlasts the rehearsal.
-func copyKeys(ctx context.Context, c *clientv3.Client, hasLease map[string]bool) error {
-	if len(hasLease) == 0 {
+// copyKeys writes the keys that the twin lacks. Those that have a lease in production get one that outlasts the rehearsal.
+func copyKeys(ctx context.Context, c *clientv3.Client, keys map[string]target.TwinKey) error {
+	if len(keys) == 0 {
 		return nil
 	}
 	lease, err := c.Grant(ctx, int64(24*time.Hour/time.Second))
@@ -86,12 +121,12 @@ func copyKeys(ctx context.Context, c *clientv3.Client, hasLease map[string]bool)
 		return err
 	}
 	const perTransaction = 32 // etcd allows 128 operations
-	for batch := range slices.Chunk(slices.Sorted(maps.Keys(hasLease)), perTransaction) {
+	for batch := range slices.Chunk(slices.Sorted(maps.Keys(keys)), perTransaction) {
 		var ops []clientv3.Op
 		for _, key := range batch {
-			put := clientv3.OpPut(key, "")
-			if hasLease[key] {
-				put = clientv3.OpPut(key, "", clientv3.WithLease(lease.ID))
+			put := clientv3.OpPut(key, keys[key].Value)
+			if keys[key].HasLease {
+				put = clientv3.OpPut(key, keys[key].Value, clientv3.WithLease(lease.ID))
 			}
 			isAbsent := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 			ops = append(ops, clientv3.OpTxn([]clientv3.Cmp{isAbsent}, []clientv3.Op{put}, nil))
@@ -107,6 +142,9 @@ func copyRoles(ctx context.Context, c *clientv3.Client, data target.TwinData) er
 	for role, permissions := range data.Roles {
 		if _, err := c.RoleAdd(ctx, role); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
 			return err
+		}
+		if role == rig.RootRole { // etcd reports a permission for it that cannot be granted
+			continue
 		}
 		for _, p := range permissions {
 			kind := clientv3.PermissionType(p.PermType)

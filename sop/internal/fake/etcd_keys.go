@@ -57,6 +57,17 @@ func (c *Cluster) read(p *Process, in *pb.RangeRequest) *pb.RangeResponse {
 	if in.CountOnly {
 		r.Kvs = nil
 	}
+	if in.Limit > 0 && int64(len(r.Kvs)) > in.Limit {
+		r.Kvs = r.Kvs[:in.Limit]
+		r.More = true
+	}
+	if in.KeysOnly {
+		for i, kv := range r.Kvs { // etcd 3.7 also leaves out the lease, so nothing may rely on it
+			r.Kvs[i] = &mvccpb.KeyValue{
+				Key: kv.Key, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version,
+			}
+		}
+	}
 	return r
 }
 
@@ -124,7 +135,7 @@ func (k kvClient) DeleteRange(ctx context.Context, in *pb.DeleteRangeRequest, _ 
 			c.Revision++
 		}
 		c.Head++
-		r = &pb.DeleteRangeResponse{Header: c.header(p)}
+		r = &pb.DeleteRangeResponse{Header: c.header(p), Deleted: int64(before - len(c.Keys))}
 		return nil
 	})
 	return r, err
