@@ -113,7 +113,7 @@ func (r *run) settleBatch(ctx context.Context, open []numberedStep, made int, fa
 // batchScope is the whole host of a batch.
 func (r *run) batchScope(all []numberedStep) view.Scope {
 	affectsMembers := func(s numberedStep) bool { return !plan.TraitsOfAction(s.Act).FilesOnly }
-	return r.scope(r.about(all[0].Host), fact.If(!slices.ContainsFunc(all, affectsMembers), fact.MembersAsBefore))
+	return r.scope(about(r.plan, all[0].Host), fact.If(!slices.ContainsFunc(all, affectsMembers), fact.MembersAsBefore))
 }
 
 func (r *run) scopeBeforeBatch(all []numberedStep) view.Scope {
@@ -200,7 +200,7 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 	}
 	began := r.observer.Now()
 	own, done := r.actionContext(ctx, time.Duration(len(acts))*r.observer.Deadlines[plan.Acting])
-	made, err := executeAll(own, r.observer, r.newCertRule(), acts, v)
+	made, err := executeAll(own, r.observer, r.certRule(), acts, v)
 	done()
 	r.actedAt = r.observer.Now()
 	outcome := plan.Applied

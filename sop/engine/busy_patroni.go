@@ -83,6 +83,6 @@ func withBusyPatronis(pl plan.Plan, v view.View) plan.Plan {
 
 // checkBusyPatronis checks one action, immediately before it.
 func (r *run) checkBusyPatronis(ctx context.Context, a plan.Act) error {
-	_, err := r.checkSafeguards(ctx, []plan.Safeguard{stopDestroysNothing(a)}, r.view, plan.HostOfAct(a))
+	_, err := r.safeguards().check(ctx, []plan.Safeguard{stopDestroysNothing(a)}, r.view, plan.HostOfAct(a))
 	return err
 }

@@ -46,15 +46,16 @@ type certRule struct {
 	unsent  map[string][]byte // by path: the files that it has admitted, and that are not on the host yet
 }
 
-func (r *run) newCertRule() *certRule {
-	rule := &certRule{site: r.observer, waived: r.Waive, unsent: map[string][]byte{}}
+func (w waiter) newCertRule(purpose plan.CertPurpose, planned []plan.Act) *certRule {
+	return &certRule{site: w.observer, purpose: purpose, waived: w.Waive, planned: planned, unsent: map[string][]byte{}}
+}
+
+// certRule returns the rule for the next action or batch of the run.
+func (r *run) certRule() *certRule {
 	if r.isRollback() {
-		rule.purpose, rule.planned = plan.RestoresCerts, r.undo
-		return rule
+		return r.newCertRule(plan.RestoresCerts, r.undo)
 	}
-	rule.purpose = plan.TraitsOf(r.procedure).CertPurpose
-	rule.planned = r.acts
-	return rule
+	return r.newCertRule(plan.TraitsOf(r.procedure).CertPurpose, r.acts)
 }
 
 // admit returns a Refusal if an action must not be sent to a host. Otherwise it returns the View with

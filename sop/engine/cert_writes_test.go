@@ -38,7 +38,7 @@ func TestKeyWithoutItsCertificate(t *testing.T) {
 	const target = "/etc/ssl/private/etcd.key"
 	linked := EditFile(C, config.ServerKeyPath, func(f *host.File) { f.Real = target })
 	write := func(v view.View, path string) error {
-		_, err := newStubRun(t, v).newCertRule().admit(t.Context(), v, C, host.WriteFile{Path: path, Content: other.KeyPEM})
+		_, err := newStubRun(t, v).certRule().admit(t.Context(), v, C, host.WriteFile{Path: path, Content: other.KeyPEM})
 		return err
 	}
 	require.ErrorContains(t, write(Voters(3).Edit(pairOnC(present)).View(), config.ServerKeyPath), keyMismatch)
@@ -50,7 +50,7 @@ func TestCertificateOfAClientWithAnEncryptedKey(t *testing.T) {
 	present, other := newPairs(t)
 	replace := func(onHost pki.Pair, cert []byte) error {
 		v := Voters(3).Edit(pairOnC(onHost)).View()
-		rule := newStubRun(t, v).newCertRule()
+		rule := newStubRun(t, v).certRule()
 		rule.unsent[config.ServerCertPath], rule.purpose = cert, plan.RestoresCerts
 		_, err := rule.checkPair(t.Context(), v, guard.CertReplacement{Pair: guard.ServerPair(v, C), IsClient: true})
 		return err
@@ -69,7 +69,7 @@ func TestRollbackKeepsCertificateAndKeyTogether(t *testing.T) {
 		written := []string{digestOf(TextFile(string(present.CertPEM)))}
 		c.Files = []statedir.ReplacedFile{{Path: config.ServerCertPath, Old: TextFile(string(earlier.CertPEM)), Written: written}}
 	})
-	acts, obstacle, err := newStubRun(t, v).undoActions(t.Context(), v, C, c)
+	acts, obstacle, err := newStubRun(t, v).rollback().undoActions(t.Context(), v, C, c)
 	require.NoError(t, err)
 	require.Empty(t, acts)
 	require.Contains(t, obstacle, keyMismatch, "someone has replaced the key since")

@@ -12,93 +12,87 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// checkChangesBefore checks the changes that have taken effect, if the next step goes on to
+// checkBefore checks the changes that have taken effect, if the next step goes on to
 // something else. A soak time begins only after the check.
-func (r *run) checkChangesBefore(ctx context.Context, next plan.Step) (err error) {
+func (ct changeTracker) checkBefore(ctx context.Context, next plan.Step, v view.View) (_ view.View, err error) {
 	t := plan.TraitsOfAction(next.Act)
-	if r.inLane || t.Kind == plan.ActStartEtcd { // a member may need that start for its quorum
-		return nil
+	if t.Kind == plan.ActStartEtcd { // a member may need that start for its quorum
+		return v, nil
 	}
-	for _, name := range r.changes.inEffect() {
+	for _, name := range ct.states.inEffect() {
 		isOnSameMember := name != statedir.WholeCluster && (next.Host == name || t.Host == name)
 		continuesChange := next.Act == nil || isOnSameMember
 		switch {
 		case !continuesChange || t.CommitsChange:
-			r.view, err = r.finishChange(ctx, name, r.view)
+			v, err = ct.finish(ctx, name, v)
 		case next.ID == plan.StepSoak || name == statedir.WholeCluster:
-			r.view, err = r.checkChange(ctx, name, r.view)
+			v, err = ct.check(ctx, name, v)
 		}
 		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// finishChanges is finishChange for every change that has taken effect.
-func (r *run) finishChanges(ctx context.Context) (err error) {
-	for _, name := range r.changes.inEffect() {
-		if r.view, err = r.finishChange(ctx, name, r.view); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// finishChange checks a change. If it passes, it can no longer be rolled back.
-func (r *run) finishChange(ctx context.Context, name string, v view.View) (view.View, error) {
-	v, err := r.checkChange(ctx, name, v)
-	if err != nil {
-		return v, err
-	}
-	c, err := r.changeOn(name)
-	if err != nil {
-		return v, err
-	}
-	r.changes.setState(name, changeNone)
-	c.LockedOut = nil // the check included them
-	return v, r.observer.StateDir().RecordChange(name, pendingPart(c, v, name))
-}
-
-// checkChange waits until a changed member serves, and rolls the change back if a client is locked
-// out. rollBackFailedMembers handles a member that does not serve.
-func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.View, error) {
-	if r.changes.state(name) != changeUnchecked {
-		return v, nil
-	}
-	c, err := r.changeOn(name)
-	if err != nil {
-		return v, err
-	}
-	isSeenToServe := v.MembersQueriedAt.After(r.actedAt) && servesWith(c, name)(v) == nil
-	if name != statedir.WholeCluster && !isSeenToServe {
-		if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 			return v, err
 		}
 	}
-	v, lockout, err := r.checkClients(ctx, name, c.Clients, v)
+	return v, nil
+}
+
+// finishAll is finish for every change that has taken effect.
+func (ct changeTracker) finishAll(ctx context.Context, v view.View) (_ view.View, err error) {
+	for _, name := range ct.states.inEffect() {
+		if v, err = ct.finish(ctx, name, v); err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// finish checks a change. If it passes, it can no longer be rolled back.
+func (ct changeTracker) finish(ctx context.Context, name string, v view.View) (view.View, error) {
+	v, err := ct.check(ctx, name, v)
+	if err != nil {
+		return v, err
+	}
+	c, err := changeOn(ct.observer, name)
+	if err != nil {
+		return v, err
+	}
+	ct.rollback.forget(name)
+	c.LockedOut = nil // the check included them
+	return v, ct.observer.StateDir().RecordChange(name, pendingPart(c, v, name))
+}
+
+// check waits until a changed member serves, and rolls the change back if a client is locked
+// out. rollBackFailedMembers handles a member that does not serve.
+func (ct changeTracker) check(ctx context.Context, name string, v view.View) (view.View, error) {
+	if ct.states.of(name) != changeUnchecked {
+		return v, nil
+	}
+	c, err := changeOn(ct.observer, name)
+	if err != nil {
+		return v, err
+	}
+	isSeenToServe := v.MembersQueriedAt.After(ct.actedAt) && servesWith(c, name)(v) == nil
+	if name != statedir.WholeCluster && !isSeenToServe {
+		if v, err = ct.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
+			return v, err
+		}
+	}
+	v, lockout, err := ct.clients.checkAfter(ctx, name, c.Clients, v)
 	if err != nil {
 		return v, err
 	}
 	if lockout != nil {
 		c.Failure = lockout
-		return r.rollBack(ctx, name, c, v)
+		return ct.rollback.undo(ctx, name, c, v)
 	}
-	r.changes.setState(name, changePassed)
+	ct.states.set(name, changePassed)
 	if name == statedir.WholeCluster { // no later run may disable authentication
-		err = r.observer.StateDir().RecordChange(name, nil)
+		err = ct.observer.StateDir().RecordChange(name, nil)
 	}
 	return v, err
-}
-
-func (r *run) awaitMember(ctx context.Context, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
-	rec := journal.Record{Title: "wait for the changed member", Host: name, Etcd: true}
-	return r.waitUntil(ctx, rec, until, r.observer.Deadlines[timeout], r.scopeOfHost(name), v)
 }
 
 // servesWith holds when the member on a host serves, with a new process if the change restarts it.
@@ -132,29 +126,29 @@ func serves(id uint64, name string) plan.Condition {
 
 // rollBackFailedMembers is called when a step has failed. If a member that this run has changed
 // does not serve, or is still stopped, it rolls the change back. Otherwise it returns the step's error.
-func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed error) (view.View, error) {
+func (ct changeTracker) rollBackFailedMembers(ctx context.Context, v view.View, failed error) (view.View, error) {
 	if ctx.Err() != nil || errors.Is(failed, plan.ErrInterrupted) {
-		return v, r.withRunningCommands(failed)
+		return v, ct.withRunningCommands(failed)
 	}
 	var results []error
 	mayBeCausedByChange := !errors.Is(failed, plan.ErrRefused) && !errors.Is(failed, ErrUndecided)
-	for _, name := range r.changes.inEffect() {
+	for _, name := range ct.states.inEffect() {
 		var err error
 		if mayBeCausedByChange {
-			v, err = r.rollBackIfDown(ctx, name, v, failed)
+			v, err = ct.rollBackIfDown(ctx, name, v, failed)
 		}
 		if err != nil {
 			results = append(results, err)
 		}
 	}
-	v, undone := r.undoOwnStops(ctx, v, failed)
+	v, undone := ct.undoOwnStops(ctx, v, failed)
 	return v, cmp.Or(errors.Join(append(results, undone)...), failed)
 }
 
 // rollBackIfDown rolls back the change on a host if its member does not serve, unless there is
 // another explanation: the host is down, or other members do not serve. It returns nil if it does not.
-func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, failed error) (view.View, error) {
-	c, err := r.changeOn(name)
+func (ct changeTracker) rollBackIfDown(ctx context.Context, name string, v view.View, failed error) (view.View, error) {
+	c, err := changeOn(ct.observer, name)
 	if err != nil {
 		return v, err
 	}
@@ -166,7 +160,7 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 		timeout = plan.Starting
 	}
 	if !isExitOn(name, down) {
-		v, down = r.awaitMember(ctx, name, serves(c.Member, name), timeout, v)
+		v, down = ct.awaitMember(ctx, name, serves(c.Member, name), timeout, v)
 	}
 	if err := ctx.Err(); err != nil {
 		return v, err
@@ -176,9 +170,9 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 	}
 	c.Failure = &statedir.ChangeFailure{
 		Safeguard: safeguard.MemberReturns,
-		Found:     r.whyDown(ctx, v, name, serves(c.Member, name)(v)),
+		Found:     ct.whyDown(ctx, v, name, serves(c.Member, name)(v)),
 	}
-	return r.rollBack(ctx, name, c, v)
+	return ct.rollback.undo(ctx, name, c, v)
 }
 
 // isCausedByChange reports whether a wait for a changed member has failed, and only the change explains that.
@@ -203,8 +197,8 @@ func othersServe(v view.View, except uint64) bool {
 }
 
 // whyDown describes a member that does not serve, with etcd's own reason if its log has one.
-func (r *run) whyDown(ctx context.Context, v view.View, name string, down error) string {
-	line := r.loggedReasons(ctx, v, name)
+func (ct changeTracker) whyDown(ctx context.Context, v view.View, name string, down error) string {
+	line := ct.loggedReasons(ctx, v, name)
 	if line != "" && view.MemberStateOn(v, name).Crash.Kind != view.CrashNone {
 		return fmt.Sprintf("etcd on %s exits after the change: %s", name, line)
 	}
@@ -215,37 +209,37 @@ func (r *run) whyDown(ctx context.Context, v view.View, name string, down error)
 // Later, a failure is as likely to have another cause.
 const resumeWindow = time.Hour
 
-// resumeChanges continues where an interrupted run of the same procedure has left a change: it
+// resume continues where an interrupted run of the same procedure has left a change: it
 // finishes the rollback, or checks the change and rolls it back if it fails. That comes before
 // the plan, whose safeguards would refuse because of the failed member. See checkResumeIsSafe.
-func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error) {
-	all, err := r.observer.StateDir().Changes()
+func (ct changeTracker) resume(ctx context.Context, v view.View) (view.View, error) {
+	all, err := ct.observer.StateDir().Changes()
 	if err != nil {
 		return v, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		c := all[name]
-		if !isResumed(c, r.procedure, v, name) {
+		if !isResumed(c, ct.procedure, v, name) {
 			continue
 		}
-		if err := r.checkResumeIsSafe(ctx, name, v); err != nil {
+		if err := ct.checkResumeIsSafe(ctx, name, v); err != nil {
 			return v, err
 		}
 		if c.Failure != nil {
-			return r.rollBack(ctx, name, c, v)
+			return ct.rollback.undo(ctx, name, c, v)
 		}
-		r.changes.setAcceptedClients(name, c.Clients)
-		r.changes.setState(name, changeUnchecked)
+		ct.clients.accepted.set(name, c.Clients)
+		ct.states.set(name, changeUnchecked)
 		switch {
 		case name == statedir.WholeCluster || servesWith(c, name)(v) == nil:
-			_, err = r.checkChange(ctx, name, v)
+			_, err = ct.check(ctx, name, v)
 		case awaitsStart(v, name, c):
-			r.changes.setState(name, changeRecorded) // the plan still has to start it
+			ct.states.set(name, changeRecorded) // the plan still has to start it
 		default:
-			_, err = r.rollBackIfDown(ctx, name, v, nil)
+			_, err = ct.rollBackIfDown(ctx, name, v, nil)
 		}
 		if err != nil {
-			return r.observer.LastObservation(), err
+			return ct.observer.LastObservation(), err
 		}
 	}
 	return v, nil
@@ -260,12 +254,12 @@ func awaitsStart(v view.View, name string, c statedir.Change) bool {
 
 // checkResumeIsSafe checks the safeguards that a failed change cannot have broken: that the inventory is
 // complete, and that these are its hosts and its cluster. The rollback checks those of a restart itself.
-func (r *run) checkResumeIsSafe(ctx context.Context, name string, v view.View) error {
-	if err := guard.UnknownValues(plan.TraitsOf(r.procedure), v); err != nil {
+func (ct changeTracker) checkResumeIsSafe(ctx context.Context, name string, v view.View) error {
+	if err := guard.UnknownValues(plan.TraitsOf(ct.procedure), v); err != nil {
 		return err
 	}
 	pl := plan.Plan{Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClusterIDAsRecorded()}}
-	_, err := r.withPlan(pl).checkSafeguards(ctx, pl.Needs, v, name)
+	_, err := ct.checkerFor(pl).check(ctx, pl.Needs, v, name)
 	return err
 }
 

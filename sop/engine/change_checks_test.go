@@ -62,7 +62,7 @@ const editedSince = config.ConfPath + " has been edited since"
 func TestRollBackIfDown(t *testing.T) {
 	exits, down := &guard.Falling{Host: C}, Voters(3).Stop(C).View()
 	rollBack := func(ctx context.Context, r *stubRun, failed error) error {
-		_, err := r.rollBackIfDown(ctx, C, r.view, failed)
+		_, err := r.changes().rollBackIfDown(ctx, C, r.view, failed)
 		return err
 	}
 	changed := func(v view.View) *stubRun { return newStubRun(t, v).recorded(C, changeOnC(editsConf, restarts)) }
@@ -83,8 +83,8 @@ func TestRollBackIfDown(t *testing.T) {
 
 func TestStoppedMemberIsRolledBackAfterAFailedStep(t *testing.T) {
 	afterFailure := func(r *stubRun) error {
-		r.changes.setState(C, changeRecorded)
-		_, err := r.rollBackFailedMembers(t.Context(), r.view, errStub)
+		r.states.set(C, changeRecorded)
+		_, err := r.changes().rollBackFailedMembers(t.Context(), r.view, errStub)
 		return err
 	}
 	c := changeOnC(editsConf, restarts)
@@ -105,7 +105,7 @@ const (
 )
 
 func TestWhyDown(t *testing.T) {
-	whyDown := func(v view.View) string { return newStubRun(t, v).whyDown(t.Context(), v, C, errStub) }
+	whyDown := func(v view.View) string { return newStubRun(t, v).changes().whyDown(t.Context(), v, C, errStub) }
 	require.Contains(t, whyDown(Voters(3).Silent(C).UnitIs("failed", C).Edit(logOfC(loggedFatal)).View()), "exits after the change")
 	require.Contains(t, whyDown(Voters(3).Silent(C).UnitIs("failed", C).Edit(logOfC(loggedWarning+loggedFatal)).View()), "before it: ")
 
@@ -166,7 +166,7 @@ func TestAwaitsStart(t *testing.T) {
 
 func TestInterruptedEnableAuthIsChecked(t *testing.T) {
 	r := newStubRun(t, Voters(3).View()).recorded(statedir.WholeCluster, changeOnC(func(c *statedir.Change) { c.Member = 0 }))
-	_, err := r.resumeChanges(t.Context(), r.view)
+	_, err := r.changes().resume(t.Context(), r.view)
 	require.NoError(t, err)
 	require.Zero(t, r.recordOf(statedir.WholeCluster), "no later run may disable authentication")
 }
@@ -187,7 +187,7 @@ func TestAcceptsLockout(t *testing.T) {
 		"spare":                        false,
 	} {
 		t.Run(waiver, func(t *testing.T) {
-			r := run{Runner: &Runner{Waive: []string{waiver}}}
+			r := clientChecker{waiter: waiter{recorder: recorder{Runner: &Runner{Waive: []string{waiver}}}}}
 			require.Equal(t, want, r.acceptsLockout(patroniProbe(Stranger, C, probe.Rejected)))
 		})
 	}
@@ -230,7 +230,7 @@ func TestAdviceAfterALockoutFollowsItsCause(t *testing.T) {
 			p := patroniProbe(Stranger, C, probe.Rejected)
 			p.Stage, p.Link, p.Reason = c.stage, c.link, "CommonName of client" // the words do not count
 			r := newStubRun(t, Voters(3).View())
-			now := r.compareClients(C, []string{requestKey(p)}, []view.ClientProbe{p})
+			now := r.clients().compare(C, []string{requestKey(p)}, []view.ClientProbe{p})
 			require.True(t, now.rejected)
 			r.recorded(C, statedir.Change{Failure: now.failure()}) // an interrupted rollback gives the same advice
 			err := refusalAfterRollback(r.view, C, *r.recordOf(C).Failure, "")

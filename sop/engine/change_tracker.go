@@ -3,14 +3,13 @@ package engine
 import (
 	"context"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -20,80 +19,13 @@ import (
 // file records what each action replaces. change_checks.go checks the result before the run
 // goes on to another member, and rollback.go puts back what was replaced.
 
-// A changeState is how far this run has got with the change on one member.
-type changeState int
-
-const (
-	changeNone      changeState = iota
-	changeRecorded              // it has not taken effect
-	changeUnchecked             // it takes effect, or has
-	changePassed                // it is still rolled back if the member fails during the soak time
-)
-
-// A changeTracker is what a run knows about its changes besides their records, by host.
+// A changeTracker records the changes of a plan, checks them, and has those rolled back that fail.
 type changeTracker struct {
-	mu      sync.Mutex
-	states  map[string]changeState
-	clients map[string][]string // see statedir.Change.Clients; absent until they were probed
-	tried   map[string]string   // the version of etcd that was tried on a copy of the data
-}
-
-func newChangeTracker() *changeTracker {
-	return &changeTracker{states: map[string]changeState{}, clients: map[string][]string{}, tried: map[string]string{}}
-}
-
-func (t *changeTracker) state(name string) changeState {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.states[name]
-}
-
-func (t *changeTracker) setState(name string, s changeState) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.states[name] = s
-	if s == changeNone {
-		delete(t.clients, name)
-	}
-}
-
-func (t *changeTracker) acceptedClients(name string) (keys []string, probed bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	keys, probed = t.clients[name]
-	return keys, probed
-}
-
-func (t *changeTracker) setAcceptedClients(name string, keys []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.clients[name] = keys
-}
-
-func (t *changeTracker) dataTriedWith(name string) (version string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.tried[name]
-}
-
-func (t *changeTracker) setDataTriedWith(name, version string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.tried[name] = version
-}
-
-// inEffect returns the hosts on which a change has taken effect, sorted.
-func (t *changeTracker) inEffect() []string { return t.hostsIn(changeUnchecked, changePassed) }
-
-// pending returns the hosts on which a change waits for the next start, sorted.
-func (t *changeTracker) pending() []string { return t.hostsIn(changeRecorded) }
-
-func (t *changeTracker) hostsIn(states ...changeState) []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.states)), func(name string) bool {
-		return !slices.Contains(states, t.states[name])
-	})
+	waiter
+	plan     plan.Plan
+	states   *changeStates
+	clients  clientChecker
+	rollback rollback
 }
 
 // An effect is what one action does to a serving member, or to the whole cluster.
@@ -110,18 +42,18 @@ type effect struct {
 func (e effect) affectsClients() bool { return e.live || e.replacesPeerURL || e.stops || e.starts }
 
 // effectOf returns the effect of an action, or false if there is nothing to check or roll back.
-func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
+func (ct changeTracker) effectOf(v view.View, a plan.Act) (effect, bool) {
 	t := plan.TraitsOfAction(a)
 	e := effect{host: t.Host}
 	switch {
-	case r.plan.NoCluster:
+	case ct.plan.NoCluster:
 		return e, false
 	case t.Kind == plan.ActEnableAuth:
 		return effect{host: statedir.WholeCluster, live: true}, true
 	case t.Host == "":
 		return e, false
 	}
-	isUnderChange := r.changes.state(t.Host) != changeNone
+	isUnderChange := ct.states.of(t.Host) != changeNone
 	if !isUnderChange && !isServingVoter(v, t.Host) {
 		return e, false
 	}
@@ -133,9 +65,9 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 		return e, isUnderChange
 	case plan.IsEtcdUnit(v, on):
 		e.starts = t.StartsEtcd
-		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
+		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(ct.plan).started, e.host)
 		e.stops = t.Kind == plan.ActRestartEtcd || stopsUntilLater
-		if t.Kind == plan.ActRestartEtcd && r.startsAsBefore(v, e.host) {
+		if t.Kind == plan.ActRestartEtcd && ct.startsAsBefore(v, e.host) {
 			return e, false
 		}
 		return e, e.stops || (e.starts && isUnderChange)
@@ -146,7 +78,7 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 		e.replacesBinary = replacesBinary(v, a)
 		return e, e.replacesBinary
 	}
-	e.file, e.written = r.writtenFile(v, a)
+	e.file, e.written = ct.writtenFile(v, a)
 	live, read := filesOfMember(v, e.host)[e.file]
 	l := v.LayoutOn(e.host)
 	e.live = live
@@ -156,11 +88,11 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 
 // startsAsBefore reports whether neither this run, an earlier run nor anyone else has changed what
 // etcd on a host starts with.
-func (r *run) startsAsBefore(v view.View, name string) bool {
-	all, err := r.observer.StateDir().Changes()
+func (ct changeTracker) startsAsBefore(v view.View, name string) bool {
+	all, err := ct.observer.StateDir().Changes()
 	_, recorded := all[name]
 	hasNoRecord := err == nil && !recorded
-	return hasNoRecord && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
+	return hasNoRecord && ct.states.of(name) == changeNone && len(changedSinceStart(v, name)) == 0
 }
 
 func isServingVoter(v view.View, name string) bool {
@@ -192,13 +124,13 @@ func replacesBinary(v view.View, a plan.Act) bool {
 
 // writtenFile returns the file that an action writes or removes, and a digest of its new
 // content. An update of an endpoint list is left out: a member reads its list only when it joins.
-func (r *run) writtenFile(v view.View, a plan.Act) (file, digest string) {
+func (ct changeTracker) writtenFile(v view.View, a plan.Act) (file, digest string) {
 	switch a.(type) {
 	case plan.Install, plan.InstallRenewedCert, plan.EditSettings, plan.EditTrust, plan.On:
 	default:
 		return "", ""
 	}
-	resolved, _ := resolveHostAction(r.observer, a, v) // its execution reports the error
+	resolved, _ := resolveHostAction(ct.observer, a, v) // its execution reports the error
 	switch w := resolved.(type) {
 	case host.WriteFile:
 		return w.Path, digestOf(host.File{Exists: true, Content: w.Content})
@@ -290,67 +222,67 @@ func replacesAnything(c statedir.Change) bool {
 }
 
 // changeOn returns the recorded change on a host; the zero Change if there is none.
-func (r *run) changeOn(name string) (statedir.Change, error) {
-	all, err := r.observer.StateDir().Changes()
+func changeOn(s *observe.Observer, name string) (statedir.Change, error) {
+	all, err := s.StateDir().Changes()
 	return all[name], err
 }
 
 // recordChange records what an action is about to replace. It adds to the change of an earlier
 // run if the member has not been restarted since.
-func (r *run) recordChange(ctx context.Context, a plan.Act) error {
+func (ct changeTracker) recordChange(ctx context.Context, v view.View, a plan.Act) error {
 	if refresh, ok := a.(plan.Refresh); ok {
-		return r.recordRefresh(r.view, refresh)
+		return ct.recordRefresh(v, refresh)
 	}
-	e, ok := r.effectOf(r.view, a)
+	e, ok := ct.effectOf(v, a)
 	if !ok {
 		return nil
 	}
-	c, err := r.changeOn(e.host)
+	c, err := changeOn(ct.observer, e.host)
 	if err != nil {
 		return err
 	}
-	member := view.MemberStateOn(r.view, e.host).Member
-	state := r.changes.state(e.host)
+	member := view.MemberStateOn(v, e.host).Member
+	state := ct.states.of(e.host)
 	if state == changeNone {
-		earlier := pendingPart(c, r.view, e.host)
-		c = statedir.Change{Member: member.ID, Process: processOn(r.view, e.host)}
+		earlier := pendingPart(c, v, e.host)
+		c = statedir.Change{Member: member.ID, Process: processOn(v, e.host)}
 		if earlier != nil {
 			c = *earlier
 		}
 	}
 	switch {
 	case e.file != "":
-		err = r.recordFile(ctx, &c, r.view, e)
+		err = ct.recordFile(ctx, &c, v, e)
 	case e.replacesBinary && c.Version == "":
-		c.Version, err = r.keepBinary(ctx, r.view, e.host)
+		c.Version, err = ct.keepBinary(ctx, v, e.host)
 	case e.replacesPeerURL && c.PeerURL == "" && len(member.PeerURLs) == 1:
 		c.PeerURL = member.PeerURLs[0]
 	}
 	if err != nil {
 		return fmt.Errorf("prepare the rollback of %q: %w", a, err)
 	}
-	c.Procedure, c.Time = r.procedure.String(), r.observer.Now()
+	c.Procedure, c.Time = ct.procedure.String(), ct.observer.Now()
 	c.Restarts = c.Restarts || e.stops || e.starts
 	c.Commands = c.Commands || e.runsCommand
-	c.Cluster = r.view.ClusterID()
-	c.Clients, _ = r.changes.acceptedClients(e.host)
+	c.Cluster = v.ClusterID()
+	c.Clients, _ = ct.clients.accepted.get(e.host)
 	switch {
 	case e.live || e.starts:
 		state = changeUnchecked
 	case e.stops || state == changeNone:
 		state = changeRecorded
 	}
-	r.changes.setState(e.host, state)
-	return r.observer.StateDir().RecordChange(e.host, &c)
+	ct.states.set(e.host, state)
+	return ct.observer.StateDir().RecordChange(e.host, &c)
 }
 
 // recordRefresh applies an update of the member list to the file that a rollback would put back, too.
 // Otherwise the update would count as an edit by someone else, which a rollback does not overwrite.
-func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
+func (ct changeTracker) recordRefresh(v view.View, a plan.Refresh) error {
 	if a.File != view.Conf {
 		return nil
 	}
-	c, err := r.changeOn(a.Host)
+	c, err := changeOn(ct.observer, a.Host)
 	if err != nil {
 		return err
 	}
@@ -369,13 +301,13 @@ func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
 	if old, err := plan.RefreshedContent(v, f.Old.Content, a); err == nil { // the old list does no harm either
 		f.Old.Content = old
 	}
-	return r.observer.StateDir().RecordChange(a.Host, &c)
+	return ct.observer.StateDir().RecordChange(a.Host, &c)
 }
 
 // recordFile adds a file to a change. If the change has it already, the first content is kept,
 // unless someone else has edited the file since.
-func (r *run) recordFile(ctx context.Context, c *statedir.Change, v view.View, e effect) error {
-	now, err := r.readFile(ctx, v, e.host, e.file)
+func (ct changeTracker) recordFile(ctx context.Context, c *statedir.Change, v view.View, e effect) error {
+	now, err := readFile(ctx, ct.observer, v, e.host, e.file)
 	if err != nil {
 		return err
 	}
@@ -396,8 +328,8 @@ func (r *run) recordFile(ctx context.Context, c *statedir.Change, v view.View, e
 	return nil
 }
 
-func (r *run) readFile(ctx context.Context, v view.View, name, file string) (host.File, error) {
-	facts, err := r.observer.QueryHost(ctx, v, name, host.Question{Files: []string{file}})
+func readFile(ctx context.Context, s *observe.Observer, v view.View, name, file string) (host.File, error) {
+	facts, err := s.QueryHost(ctx, v, name, host.Question{Files: []string{file}})
 	if problem := facts.Files[file].Problem; err == nil && problem != "" {
 		err = fmt.Errorf("%s on %s cannot be read: %s", file, name, problem)
 	}
@@ -406,34 +338,34 @@ func (r *run) readFile(ctx context.Context, v view.View, name, file string) (hos
 
 // keepBinary makes sure that a host has a copy of the binary that its member runs, and returns
 // its version. The version is empty if that binary is gone already.
-func (r *run) keepBinary(ctx context.Context, v view.View, name string) (string, error) {
+func (ct changeTracker) keepBinary(ctx context.Context, v view.View, name string) (string, error) {
 	binary, version := v.LayoutOn(name).Binary, view.ReportOn(v, name).Version
 	installed := v.HostOrZero(name).Facts.Etcd.Version
 	if version == "" { // this run has stopped it
 		version = installed
 	}
 	kept := view.VersionedPath(binary, version)
-	facts, err := r.observer.QueryHost(ctx, v, name, host.Question{Programs: []string{kept}})
+	facts, err := ct.observer.QueryHost(ctx, v, name, host.Question{Programs: []string{kept}})
 	switch {
 	case err != nil || facts.Programs[kept].Version == version:
 		return version, err
 	case installed != version:
 		return "", nil
 	}
-	return version, ApplyOnHost(ctx, r.observer, name, host.CopyProgram{From: binary, Path: kept}, v)
+	return version, ApplyOnHost(ctx, ct.observer, name, host.CopyProgram{From: binary, Path: kept}, v)
 }
 
-// forgetOutdatedChanges deletes the records of earlier runs that no rollback can use any more.
-func (r *run) forgetOutdatedChanges(v view.View) error {
-	all, err := r.observer.StateDir().Changes()
+// forgetOutdated deletes the records of earlier runs that no rollback can use any more.
+func (ct changeTracker) forgetOutdated(v view.View) error {
+	all, err := ct.observer.StateDir().Changes()
 	if err != nil {
 		return err
 	}
 	for name, c := range all {
-		if r.changes.state(name) != changeNone || !mayForget(v, name, c) {
+		if ct.states.of(name) != changeNone || !mayForget(v, name, c) {
 			continue
 		}
-		if err := r.observer.StateDir().RecordChange(name, pendingPart(c, v, name)); err != nil {
+		if err := ct.observer.StateDir().RecordChange(name, pendingPart(c, v, name)); err != nil {
 			return err
 		}
 	}

@@ -25,12 +25,12 @@ func TestIsServingVoter(t *testing.T) {
 
 func TestWhichStartsAreTracked(t *testing.T) {
 	isTracked := func(r *stubRun, verb host.Verb) bool {
-		_, tracked := r.effectOf(r.view, etcdOnC(verb))
+		_, tracked := r.changes().effectOf(r.view, etcdOnC(verb))
 		return tracked
 	}
 	fresh := func(changes ...Change) *stubRun { return newStubRun(t, Voters(3).Edit(changes...).View()) }
 	underChange := fresh()
-	underChange.changes.setState(C, changeRecorded)
+	underChange.states.set(C, changeRecorded)
 
 	require.False(t, isTracked(fresh(), host.Restart), "a restart that changes nothing")
 	require.True(t, isTracked(fresh(Touched(C, config.ConfPath)), host.Restart), "someone has edited the configuration")
@@ -43,15 +43,15 @@ func TestWhichStartsAreTracked(t *testing.T) {
 
 func TestStartOfAChangedMemberIsRecordedAsARestart(t *testing.T) {
 	r := newStubRun(t, Voters(3).Stop(C).View()).recorded(C, changeOnC(editsConf))
-	r.changes.setState(C, changeRecorded)
-	require.NoError(t, r.recordChange(t.Context(), etcdOnC(host.Start)))
+	r.states.set(C, changeRecorded)
+	require.NoError(t, r.changes().recordChange(t.Context(), r.view, etcdOnC(host.Start)))
 	require.True(t, r.recordOf(C).Restarts)
 }
 
 func TestFirstPeerURLIsRecorded(t *testing.T) {
 	const original, earlier = "https://" + C + ":2380", "https://" + C + ":7001"
 	recordedURL := func(r *stubRun) string {
-		require.NoError(t, r.recordChange(t.Context(), plan.UpdatePeerURL{ID: IDOf(C), Host: C}))
+		require.NoError(t, r.changes().recordChange(t.Context(), r.view, plan.UpdatePeerURL{ID: IDOf(C), Host: C}))
 		return r.recordOf(C).PeerURL
 	}
 	require.Equal(t, original, recordedURL(newStubRun(t, Voters(3).View())))
@@ -60,7 +60,7 @@ func TestFirstPeerURLIsRecorded(t *testing.T) {
 	require.Empty(t, recordedURL(newStubRun(t, Voters(3).Edit(twoURLs).View())), "a rollback can put back only one URL")
 
 	again := newStubRun(t, Voters(3).View()).recorded(C, changeOnC(func(c *statedir.Change) { c.PeerURL = earlier }))
-	again.changes.setState(C, changeRecorded)
+	again.states.set(C, changeRecorded)
 	require.Equal(t, earlier, recordedURL(again), "a second update")
 	require.True(t, replacesAnything(again.recordOf(C)))
 }
@@ -80,11 +80,11 @@ func TestUpdateOfTheMemberListIsNoForeignEdit(t *testing.T) {
 		t.Run(c.situation, func(t *testing.T) {
 			file := statedir.ReplacedFile{Path: c.path, Old: present, Written: []string{c.written}}
 			r := newStubRun(t, v).recorded(C, statedir.Change{Files: []statedir.ReplacedFile{file}})
-			require.NoError(t, r.recordRefresh(v, refresh))
+			require.NoError(t, r.changes().recordRefresh(v, refresh))
 			require.Len(t, r.recordOf(C).Files[0].Written, c.digests)
 		})
 	}
-	require.ErrorContains(t, newStubRun(t, v).withDamagedRecord().recordRefresh(v, refresh), damagedRecord)
+	require.ErrorContains(t, newStubRun(t, v).withDamagedRecord().changes().recordRefresh(v, refresh), damagedRecord)
 }
 
 func TestWhichNewFilesARollbackRemoves(t *testing.T) {
@@ -96,7 +96,7 @@ func TestWhichNewFilesARollbackRemoves(t *testing.T) {
 	} {
 		t.Run(file, func(t *testing.T) {
 			var c statedir.Change
-			require.NoError(t, newStubRun(t, v).recordFile(t.Context(), &c, v, effect{host: C, file: file}))
+			require.NoError(t, newStubRun(t, v).changes().recordFile(t.Context(), &c, v, effect{host: C, file: file}))
 			require.Equal(t, isRemoved, len(c.Files) == 1)
 		})
 	}
@@ -104,13 +104,13 @@ func TestWhichNewFilesARollbackRemoves(t *testing.T) {
 
 func TestNothingIsRecordedFromAHostThatFails(t *testing.T) {
 	r := newStubRun(t, Voters(3).Edit(Unreadable(C, config.ConfPath)).View())
-	_, err := r.readFile(t.Context(), r.view, C, config.ConfPath)
+	_, err := readFile(t.Context(), r.observer, r.view, C, config.ConfPath)
 	require.ErrorContains(t, err, "cannot be read")
 
 	r.hosts[C].lookErr = host.ErrUnreachable
-	_, err = r.readFile(t.Context(), r.view, C, config.ConfPath)
+	_, err = readFile(t.Context(), r.observer, r.view, C, config.ConfPath)
 	require.ErrorIs(t, err, host.ErrUnreachable)
-	_, err = r.keepBinary(t.Context(), r.view, C)
+	_, err = r.changes().keepBinary(t.Context(), r.view, C)
 	require.ErrorIs(t, err, host.ErrUnreachable)
 	require.Empty(t, r.hosts[C].done)
 }
@@ -136,21 +136,21 @@ func TestOutdatedChangesAreForgotten(t *testing.T) {
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			r := newStubRun(t, c.view).recorded(C, c.change)
-			require.NoError(t, r.forgetOutdatedChanges(c.view))
+			require.NoError(t, r.changes().forgetOutdated(c.view))
 			require.Equal(t, c.isKept, len(r.recordOf(C).Files) == 1)
 		})
 	}
 	own := newStubRun(t, restarted).recorded(C, changeOnC(editsConf))
-	own.changes.setState(C, changePassed)
-	require.NoError(t, own.forgetOutdatedChanges(restarted))
+	own.states.set(C, changePassed)
+	require.NoError(t, own.changes().forgetOutdated(restarted))
 	require.NotEmpty(t, own.recordOf(C).Files, "this run may still roll it back")
-	require.ErrorContains(t, newStubRun(t, restarted).withDamagedRecord().forgetOutdatedChanges(restarted), damagedRecord)
+	require.ErrorContains(t, newStubRun(t, restarted).withDamagedRecord().changes().forgetOutdated(restarted), damagedRecord)
 }
 
 func TestOnlyARollbackThatTheRunFinishesIsAnnounced(t *testing.T) {
 	failed := func(c *statedir.Change) { c.Failure = &statedir.ChangeFailure{} }
 	warnings := func(v view.View) int {
-		return len(newStubRun(t, v).recorded(C, changeOnC(restarts, failed)).unfinishedRollbackWarnings(v))
+		return len(newStubRun(t, v).recorded(C, changeOnC(restarts, failed)).changes().unfinishedRollbackWarnings(v))
 	}
 	row := Rows(t, warnings)
 	row("its host answers", Voters(3), 1)
@@ -177,7 +177,7 @@ func TestWarningsOfChangesWithoutRollback(t *testing.T) {
 			Voters(3).Edit(binaryOnC("3.7.4"), Unreadable(C, config.ConfPath)).View(), restart, changeOnC(editsConf), foreign},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			warnings := newStubRun(t, c.view).recorded(C, c.change).noRollbackWarnings(planOf(stepOf(c.act)), c.view)
+			warnings := newStubRun(t, c.view).recorded(C, c.change).changes().noRollbackWarnings(planOf(stepOf(c.act)), c.view)
 			if c.want == "" {
 				require.Empty(t, warnings)
 				return
@@ -198,7 +198,7 @@ func TestWhichFilesAreTracked(t *testing.T) {
 	} {
 		t.Run(file, func(t *testing.T) {
 			r := newStubRun(t, Voters(3).View())
-			_, isTracked := r.effectOf(r.view, onC(host.WriteFile{Path: file}))
+			_, isTracked := r.changes().effectOf(r.view, onC(host.WriteFile{Path: file}))
 			require.Equal(t, want, isTracked)
 		})
 	}

@@ -12,10 +12,10 @@ import (
 )
 
 // unfinishedRollbackWarnings says in a dry run that the real run would finish a rollback instead.
-func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []advice.Note) {
-	recorded, _ := r.observer.StateDir().Changes() // a real run reports the error
+func (ct changeTracker) unfinishedRollbackWarnings(v view.View) (warnings []advice.Note) {
+	recorded, _ := ct.observer.StateDir().Changes() // a real run reports the error
 	for name, c := range recorded {
-		if c.Failure != nil && isResumed(c, r.procedure, v, name) {
+		if c.Failure != nil && isResumed(c, ct.procedure, v, name) {
 			warnings = append(warnings, advice.NoteOn(name, "a run takes none of these steps: "+
 				"it finishes an interrupted rollback, which began because %s", c.Failure.Found))
 		}
@@ -40,10 +40,10 @@ func editedSinceRecord(c *statedir.Change, h view.HostView) (files []string) {
 }
 
 // noRollbackWarnings warns of restarts that bring a change into effect that etcdrill has not made.
-func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []advice.Note) {
-	recorded, _ := r.observer.StateDir().Changes() // a real run reports the error
+func (ct changeTracker) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []advice.Note) {
+	recorded, _ := ct.observer.StateDir().Changes() // a real run reports the error
 	lastWrites := sync.OnceValue(func() map[string]time.Time {
-		return r.observer.StateDir().History().LastFileWrites()
+		return ct.observer.StateDir().History().LastFileWrites()
 	})
 	for _, name := range effectsOf(pl).started {
 		restarts := func(s plan.Step) bool {

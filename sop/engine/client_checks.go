@@ -19,6 +19,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// A clientChecker knows which clients work before a change, and checks that they still do after it.
+type clientChecker struct {
+	waiter
+	accepted *hostMap[[]string] // see statedir.Change.Clients; not set for a host until they were probed
+}
+
 // clientsAccepted is the safeguard in whose name a run stops when a change locks a client out.
 func clientsAccepted() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientsAccepted})
@@ -28,8 +34,8 @@ func clientsAccepted() plan.Safeguard {
 var lockoutWaivers = []string{safeguard.ClientsAccepted, safeguard.ClientsTrust, safeguard.ClientsRenewed}
 
 // acceptsLockout reports whether the run waives the lockout of a client, for the client's host or the member's.
-func (r *run) acceptsLockout(p view.ClientProbe) bool {
-	return slices.ContainsFunc(r.Waive, func(waiver string) bool {
+func (cc clientChecker) acceptsLockout(p view.ClientProbe) bool {
+	return slices.ContainsFunc(cc.Waive, func(waiver string) bool {
 		name, on, limited := strings.Cut(waiver, ":")
 		namesMember := name == safeguard.ClientsAccepted && on == p.MemberHost
 		coversHost := !limited || on == p.Host || namesMember
@@ -37,15 +43,15 @@ func (r *run) acceptsLockout(p view.ClientProbe) bool {
 	})
 }
 
-// probeClients makes the request of every known client to the members on some hosts, or to all members.
-func (r *run) probeClients(ctx context.Context, v view.View, names ...string) []view.ClientProbe {
+// probe makes the request of every known client to the members on some hosts, or to all members.
+func (cc clientChecker) probe(ctx context.Context, v view.View, names ...string) []view.ClientProbe {
 	if slices.Contains(names, statedir.WholeCluster) {
 		names = nil
 	}
 	if focus := v.Focus; focus != nil { // a change of a member concerns every client
 		v = view.Widened(*focus.Site, v, []view.View{v})
 	}
-	return r.observer.ProbeClients(ctx, v, view.Scope{}.ProbeClients(names...)).ClientProbes()
+	return cc.observer.ProbeClients(ctx, v, view.Scope{}.ProbeClients(names...)).ClientProbes()
 }
 
 // requestKey identifies a probe in the results of another observation.
@@ -56,51 +62,47 @@ func requestKey(p view.ClientProbe) string {
 	return p.Client() + " at " + p.Endpoint
 }
 
-// probeClientsBefore notes which clients work before the first action that can change that. The
-// probes take time, so it then observes the scope again.
-func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.Act) error {
-	e, ok := r.effectOf(r.view, a)
-	if _, probed := r.changes.acceptedClients(e.host); !ok || !e.affectsClients() || probed {
-		return nil
+// probeBefore notes which clients work before the first action that can change that. It
+// reports whether it has made probes, which take time.
+func (cc clientChecker) probeBefore(ctx context.Context, v view.View, e effect) (hasProbed bool, _ error) {
+	if _, probed := cc.accepted.get(e.host); !e.affectsClients() || probed {
+		return false, nil
 	}
-	recorded, err := r.observer.StateDir().Changes()
+	recorded, err := cc.observer.StateDir().Changes()
 	if err != nil {
-		return err
+		return false, err
 	}
 	accepted := recorded[e.host].LockedOut // it must accept them after the change
 	var others []string
 	if len(accepted) == 0 { // otherwise the change may be its repair
 		others = hostsWithLockouts(recorded)
 	}
-	probes := r.probeClients(ctx, r.view, append(others, e.host)...)
+	probes := cc.probe(ctx, v, append(others, e.host)...)
 	for _, other := range others {
-		now := r.withPatronictl(ctx, r.view, probes, recorded[other].LockedOut)
-		if err := r.checkEarlierLockout(r.view, other, recorded[other], now); err != nil {
-			return err
+		now := cc.withPatronictl(ctx, v, probes, recorded[other].LockedOut)
+		if err := cc.checkEarlierLockout(v, other, recorded[other], now); err != nil {
+			return false, err
 		}
 	}
-	if len(probes) > 0 && changesAccess(r.view, e, recorded[e.host]) {
-		probes = append(probes, r.patronictlBefore(ctx, e.host, probes)...)
+	if len(probes) > 0 && changesAccess(v, e, recorded[e.host]) {
+		probes = append(probes, cc.patronictlBefore(ctx, v, e.host, probes)...)
 	}
 	var unchecked []string
 	for _, c := range probes {
 		switch {
 		case e.host != statedir.WholeCluster && c.MemberHost != e.host:
 		case c.Outcome == probe.Accepted:
-			accepted = append(accepted, requestKey(afterChange(r.view, c)))
+			accepted = append(accepted, requestKey(afterChange(v, c)))
 		case c.Outcome == probe.NotChecked, c.ByPatronictl:
 			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
 		}
 	}
 	slices.Sort(accepted)
-	r.changes.setAcceptedClients(e.host, slices.Compact(accepted))
+	cc.accepted.set(e.host, slices.Compact(accepted))
 	if len(probes) == 0 {
-		return nil
+		return false, nil
 	}
-	if err := r.warnOfClients("the effect of the change cannot be checked for ", unchecked); err != nil {
-		return err
-	}
-	return r.refresh(ctx, scope)
+	return true, cc.warnOf("the effect of the change cannot be checked for ", unchecked)
 }
 
 // afterChange returns the request that must work after a change, because a probe works before it. A
@@ -122,8 +124,8 @@ func hostsWithLockouts(recorded map[string]statedir.Change) []string {
 
 // checkEarlierLockout refuses while the member on a host still rejects the clients that an earlier run has
 // locked out. Otherwise each rerun would lock them out of one more member.
-func (r *run) checkEarlierLockout(v view.View, name string, c statedir.Change, probes []view.ClientProbe) error {
-	if now := r.compareClients(name, c.LockedOut, probes); now.rejected {
+func (cc clientChecker) checkEarlierLockout(v view.View, name string, c statedir.Change, probes []view.ClientProbe) error {
+	if now := cc.compare(name, c.LockedOut, probes); now.rejected {
 		return plan.AsRefusal(v, clientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
 			Needed: "clients that work again before another member is changed",
@@ -131,7 +133,7 @@ func (r *run) checkEarlierLockout(v view.View, name string, c statedir.Change, p
 				advice.StopMember(name), advice.Run(advice.TargetStartMember, name))})
 	}
 	c.LockedOut = nil
-	return r.observer.StateDir().RecordChange(name, pendingPart(c, v, name))
+	return cc.observer.StateDir().RecordChange(name, pendingPart(c, v, name))
 }
 
 // isCutOffFromOthers reports whether a client has other endpoints, and reaches none of them. Its
@@ -149,40 +151,40 @@ func isCutOffFromOthers(failed view.ClientProbe, all []view.ClientProbe) bool {
 	return hasOthers
 }
 
-// checkClients probes the clients that worked before a change, and returns a failure if one is
+// checkAfter probes the clients that worked before a change, and returns a failure if one is
 // locked out now. A rejection counts if it is repeated. A client that gets no answer has until
 // the Brief timeout.
-func (r *run) checkClients(ctx context.Context, name string, worked []string, v view.View) (_ view.View, lockout *statedir.ChangeFailure, err error) {
+func (cc clientChecker) checkAfter(ctx context.Context, name string, worked []string, v view.View) (_ view.View, lockout *statedir.ChangeFailure, err error) {
 	if len(worked) == 0 {
 		return v, nil, nil
 	}
-	deadline := r.observer.Now().Add(r.observer.Deadlines[plan.Brief])
+	deadline := cc.observer.Now().Add(cc.observer.Deadlines[plan.Brief])
 	var now clientResults
 	for wasRejected := false; ; wasRejected = now.rejected {
-		now = r.compareClients(name, worked, r.withPatronictl(ctx, v, r.probeClients(ctx, v, name), worked))
-		if len(now.failed)+len(now.unchecked) == 0 || now.rejected && wasRejected || !r.observer.Now().Before(deadline) {
+		now = cc.compare(name, worked, cc.withPatronictl(ctx, v, cc.probe(ctx, v, name), worked))
+		if len(now.failed)+len(now.unchecked) == 0 || now.rejected && wasRejected || !cc.observer.Now().Before(deadline) {
 			break
 		}
 		if err := wait.Sleep(ctx, manyHostsPollDelay); err != nil {
 			return v, nil, err
 		}
-		fresh, err := r.observer.Observe(ctx, r.scopeOfHost(name))
+		fresh, err := cc.observer.Observe(ctx, cc.scopeOfHost(name))
 		if err != nil {
 			return v, nil, err
 		}
 		v = fresh
 	}
 	if len(now.failed) > 0 && !now.rejected { // the other members are the control
-		all := r.probeClients(ctx, v, statedir.WholeCluster)
-		now = r.compareClients(name, worked, r.withPatronictl(ctx, v, all, worked))
+		all := cc.probe(ctx, v, statedir.WholeCluster)
+		now = cc.compare(name, worked, cc.withPatronictl(ctx, v, all, worked))
 	}
 	if err := ctx.Err(); err != nil { // the probes were cut short
 		return v, nil, err
 	}
-	if err := r.warnOfClients("after the change, there is no result for ", now.unchecked); err != nil {
+	if err := cc.warnOf("after the change, there is no result for ", now.unchecked); err != nil {
 		return v, nil, err
 	}
-	err = r.warnOfClients("waived "+safeguard.ClientsAccepted+": the change locks out ", now.waived)
+	err = cc.warnOf("waived "+safeguard.ClientsAccepted+": the change locks out ", now.waived)
 	return v, now.failure(), err
 }
 
@@ -217,7 +219,7 @@ func (c clientResults) failure() *statedir.ChangeFailure {
 	}
 }
 
-func (r *run) compareClients(name string, worked []string, probes []view.ClientProbe) (now clientResults) {
+func (cc clientChecker) compare(name string, worked []string, probes []view.ClientProbe) (now clientResults) {
 	byKey, byClient := make(map[string]view.ClientProbe, len(probes)), map[string][]view.ClientProbe{}
 	for _, c := range probes {
 		byKey[requestKey(c)] = c
@@ -236,7 +238,7 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 			c.Outcome == probe.Unreachable && name == statedir.WholeCluster, // authentication silences no member
 			c.Outcome == probe.Unreachable && isCutOffFromOthers(c, byClient[c.Client()]):
 			now.unchecked = append(now.unchecked, key+": "+c.Reason)
-		case r.acceptsLockout(c):
+		case cc.acceptsLockout(c):
 			now.waived = append(now.waived, key+": "+c.Reason)
 		default:
 			now.addFailure(key, c)
@@ -245,11 +247,11 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 	return now
 }
 
-func (r *run) warnOfClients(prefix string, requests []string) error {
+func (cc clientChecker) warnOf(prefix string, requests []string) error {
 	if len(requests) == 0 {
 		return nil
 	}
-	return r.record(journal.Record{State: journal.Warned, Detail: prefix + firstAndCount(requests)})
+	return cc.record(journal.Record{State: journal.Warned, Detail: prefix + firstAndCount(requests)})
 }
 
 // firstAndCount shortens a list of requests, which may have one for each of thousands of hosts.

@@ -113,7 +113,7 @@ func TestPatronictlIsNotMissedIfTheProbeFails(t *testing.T) {
 	for outcome, unchecked := range map[probe.Outcome]int{probe.Rejected: 0, probe.Unreachable: 0, probe.Accepted: 1} {
 		t.Run(string(outcome), func(t *testing.T) {
 			p := patroniProbe(Stranger, C, outcome)
-			now := newStubRun(t, Voters(3).View()).compareClients(C, []string{requestKey(p) + patronictlSuffix}, []view.ClientProbe{p})
+			now := newStubRun(t, Voters(3).View()).clients().compare(C, []string{requestKey(p) + patronictlSuffix}, []view.ClientProbe{p})
 			require.Len(t, now.unchecked, unchecked)
 		})
 	}

@@ -13,61 +13,48 @@ import (
 // The phases of a run know no particular client of etcd. They call the hooks in this file.
 
 // recordTestedEdits records the edits with which a vip-manager is seen to work.
-func (r *run) recordTestedEdits(v view.View) error {
-	return r.observer.StateDir().RecordTestedEdits(step.HostsWithWorkingEdit(v))
+func (cc clientChecker) recordTestedEdits(v view.View) error {
+	return cc.observer.StateDir().RecordTestedEdits(step.HostsWithWorkingEdit(v))
 }
 
-// recordClientsBeforeSteps records what the steps may hide. One may restart a vip-manager. A host that
+// recordBeforeSteps records what the steps may hide. One may restart a vip-manager. A host that
 // is unreachable now may be back at the end, and would then seem to use another cluster.
-func (r *run) recordClientsBeforeSteps() error {
-	if r.plan.ReadOnly {
-		return nil
-	}
-	if err := r.recordTestedEdits(r.view); err != nil {
+func (cc clientChecker) recordBeforeSteps(v view.View) error {
+	if err := cc.recordTestedEdits(v); err != nil {
 		return err
 	}
-	return recordPendingUpdates(r.observer, r.procedure, r.view)
+	return recordPendingUpdates(cc.observer, cc.procedure, v)
 }
 
-// recordClientsAfterSteps records which clients are up to date.
-func (r *run) recordClientsAfterSteps() error {
-	if r.plan.ReadOnly {
-		return nil
-	}
+// recordAfterSteps records which clients are up to date.
+func (cc clientChecker) recordAfterSteps(v view.View) error {
 	return errors.Join(
-		recordPendingUpdates(r.observer, r.procedure, r.view),
-		completeAddressChanges(r.observer.StateDir(), r.view),
-		r.observer.StateDir().RecordAppliedReloads(r.view),
-		r.recordTestedEdits(r.view),
-		r.observer.StateDir().MergeClientUpdates(),
+		recordPendingUpdates(cc.observer, cc.procedure, v),
+		completeAddressChanges(cc.observer.StateDir(), v),
+		cc.observer.StateDir().RecordAppliedReloads(v),
+		cc.recordTestedEdits(v),
+		cc.observer.StateDir().MergeClientUpdates(),
 	)
 }
 
-// recordClientsWithoutSteps makes the records that a killed run may not have made.
-func (r *run) recordClientsWithoutSteps() error {
-	if r.plan.ReadOnly || !r.view.Exists() {
+// recordWithoutSteps makes the records that a killed run may not have made.
+func (cc clientChecker) recordWithoutSteps(v view.View) error {
+	if !v.Exists() {
 		return nil
 	}
 	return errors.Join(
-		recordPendingUpdates(r.observer, r.procedure, r.view),
-		completeAddressChanges(r.observer.StateDir(), r.view),
-		r.recordTestedEdits(r.view),
-		r.observer.StateDir().MergeClientUpdates(),
+		recordPendingUpdates(cc.observer, cc.procedure, v),
+		completeAddressChanges(cc.observer.StateDir(), v),
+		cc.recordTestedEdits(v),
+		cc.observer.StateDir().MergeClientUpdates(),
 	)
 }
 
-// clientSafeguards returns the safeguards that the clients add to those of the first change.
-func (r *run) clientSafeguards(ctx context.Context) []plan.Safeguard {
+// safeguards returns the safeguards that the clients add to those of the first change.
+func (cc clientChecker) safeguards(ctx context.Context, pl plan.Plan, v view.View) []plan.Safeguard {
 	return slices.Concat(
-		r.patronisCanReconnect(ctx, r.view),
-		r.patronisAcceptCerts(ctx, r.view),
-		r.passwordsMatch(ctx, r.view),
+		cc.patronisCanReconnect(ctx, pl, v),
+		cc.patronisAcceptCerts(ctx, pl, v),
+		cc.passwordsMatch(ctx, v),
 	)
-}
-
-// judgeClients returns an error if the run would leave a client that it has acted on out of service.
-func (r *run) judgeClients(ctx context.Context) (err error) {
-	r.view, err = r.checkPostgres(ctx, r.view)
-	r.result.View = r.view
-	return err
 }

@@ -93,7 +93,7 @@ func (r *run) checkDataRules(ctx context.Context, a plan.Act) error {
 			return false, e.quorumStaysConnected(a).Holds(v)
 		}, r.reportRetry)
 	}
-	_, err := r.checkSafeguards(ctx, e.safeguardsFor(v, a), v, plan.HostOfAct(a))
+	_, err := r.safeguards().check(ctx, e.safeguardsFor(v, a), v, plan.HostOfAct(a))
 	return err
 }
 

@@ -183,6 +183,6 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 // checkDependentUnits checks one action, immediately before it.
 func (r *run) checkDependentUnits(ctx context.Context, a plan.Act) error {
 	needs := []plan.Safeguard{dependentsSurvive(r.plan, a)}
-	_, err := r.checkSafeguards(ctx, needs, r.view, plan.HostOfAct(a))
+	_, err := r.safeguards().check(ctx, needs, r.view, plan.HostOfAct(a))
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -18,7 +17,7 @@ func (r *Runner) Explain(ctx context.Context, p plan.Procedure) (plan.Plan, view
 	if err != nil {
 		return run.plan, run.view, err
 	}
-	if run.view, err = run.observeFirst(ctx, false); err == nil {
+	if err = run.observe(ctx, false); err == nil {
 		err = run.makePlan()
 	}
 	return run.plan, run.view, err
@@ -54,7 +53,7 @@ func (r *Runner) Preflight(ctx context.Context, p plan.Procedure) (Result, error
 	if _, err := run.plan.Patch(run.view); err != nil || !run.locksCluster() {
 		return res, err
 	}
-	return res, run.waitForFreeLock(ctx)
+	return res, run.locker().waitUntilFree(ctx)
 }
 
 // ExplainFully is Explain with all that a real run reads before its first change, such as the
@@ -72,7 +71,7 @@ func (r *Runner) ExplainFully(ctx context.Context, p plan.Procedure) (plan.Plan,
 }
 
 func (r *run) observeAndPlan(ctx context.Context) error {
-	if err := r.observe(ctx); err != nil {
+	if err := r.observe(ctx, true); err != nil {
 		return err
 	}
 	return r.makePlan()
@@ -87,8 +86,8 @@ func (r *run) addFindingsToPlan(ctx context.Context) error {
 	if !r.locksCluster() {
 		return nil
 	}
-	r.plan.Needs = slices.Concat(r.plan.Needs, r.clientSafeguards(ctx))
-	err := r.waitForFreeLock(ctx)
+	r.plan.Needs = slices.Concat(r.plan.Needs, r.clients().safeguards(ctx, r.plan, r.view))
+	err := r.locker().waitUntilFree(ctx)
 	if held, ok := errors.AsType[*plan.Refusal](err); ok {
 		refuses := plan.Safeguard{Name: held.Safeguard, Holds: func(view.View) error { return held }}
 		r.plan.Needs = append(r.plan.Needs, refuses)
@@ -108,19 +107,5 @@ func (r *Runner) withoutJournal() *Runner {
 		Poll:     r.Poll,
 		Journal:  journal.JournalFunc(func(journal.Record) error { return nil }),
 		runState: newRunState(),
-	}
-}
-
-// waitForFreeLock reads the lock in the cluster without taking it. Like a real run, it waits for the
-// lock of a holder that has exited to expire.
-func (r *run) waitForFreeLock(ctx context.Context) error {
-	for late := r.observer.Now().Add(r.observer.Deadlines[plan.Expiring]); ; {
-		err := checkUnlocked(ctx, r.observer)
-		if _, held := errors.AsType[*Locked](err); !held || r.observer.Now().After(late) {
-			return lockRefusal(err)
-		}
-		if err := wait.Sleep(ctx, manyHostsPollDelay); err != nil {
-			return err
-		}
 	}
 }

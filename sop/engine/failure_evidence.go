@@ -17,7 +17,7 @@ import (
 )
 
 // withMemberLog adds to the error of a wait what the member on a host has logged, if it does not serve.
-func (r *run) withMemberLog(ctx context.Context, v view.View, name string, failed error) error {
+func (w waiter) withMemberLog(ctx context.Context, v view.View, name string, failed error) error {
 	falling, exits := errors.AsType[*guard.Falling](failed)
 	if exits {
 		name = falling.Host
@@ -25,7 +25,7 @@ func (r *run) withMemberLog(ctx context.Context, v view.View, name string, faile
 	if !exits && !health.IsTroubled(view.MemberStateOn(v, name)) {
 		return failed
 	}
-	switch lines := r.loggedReasons(ctx, v, name); {
+	switch lines := w.loggedReasons(ctx, v, name); {
 	case servicelog.IsOfSystemd(lines):
 		return fmt.Errorf("%w; systemd has logged: %s", failed, lines)
 	case lines != "":
@@ -39,10 +39,10 @@ func (r *run) withMemberLog(ctx context.Context, v view.View, name string, faile
 }
 
 // loggedReasons returns the decisive lines in the logs of the member on a host, or "".
-func (r *run) loggedReasons(ctx context.Context, v view.View, name string) string {
+func (w waiter) loggedReasons(ctx context.Context, v view.View, name string) string {
 	s := view.MemberStateOn(v, name)
 	unit := v.UnitName(name)
-	facts, _ := r.observer.QueryHost(ctx, v, name, host.Question{Journals: []string{unit}}) // the log is optional
+	facts, _ := w.observer.QueryHost(ctx, v, name, host.Question{Journals: []string{unit}}) // the log is optional
 	if crash := view.CrashFromLog(s.Unit, facts.Journals[unit]); crash.Line != "" {
 		warning := servicelog.WarningBeforeFatal(facts.Journals[unit])
 		if warning.Text != "" && crash.Kind == view.CrashOther {
@@ -50,7 +50,7 @@ func (r *run) loggedReasons(ctx context.Context, v view.View, name string) strin
 		}
 		return crash.Line
 	}
-	v = r.observer.ReadServices(ctx, v, []service.Service{health.MemberService(v, s)})
+	v = w.observer.ReadServices(ctx, v, []service.Service{health.MemberService(v, s)})
 	if quotes := health.MemberService(v, s).Quotes(); len(quotes) > 0 {
 		return quotes[0].String()
 	}

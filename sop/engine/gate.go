@@ -31,6 +31,8 @@ type gateFunc func(ctx context.Context, steps []numberedStep) error
 func (r *run) actionRules(scope view.Scope) []actionRule {
 	probeClients := func(ctx context.Context, a plan.Act) error { return r.probeClientsBefore(ctx, scope, a) }
 	awaitCommand := func(ctx context.Context, a plan.Act) error { return r.awaitEarlierCommand(ctx, scope, a) }
+	tryBinds := func(ctx context.Context, a plan.Act) error { return r.trials().tryBindsBefore(ctx, r.view, a) }
+	recordChange := func(ctx context.Context, a plan.Act) error { return r.changes().recordChange(ctx, r.view, a) }
 	return []actionRule{{
 		name:  "earlier command",
 		apply: forEachAction(awaitCommand),
@@ -52,7 +54,7 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		after: []string{"safeguards"}, // a refusal writes nothing
 	}, {
 		name:  "addresses of new members",
-		apply: forEachAction(r.tryBindsBefore),
+		apply: forEachAction(tryBinds),
 	}, {
 		name:          "current members",
 		apply:         r.requireWithCurrentMembers,
@@ -87,7 +89,7 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		after: []string{"-notAfter"},
 	}, {
 		name:          "record for a rollback",
-		apply:         forEachAction(r.recordChange),
+		apply:         forEachAction(recordChange),
 		after:         []string{"clients before the change", "-notAfter"},
 		notInRollback: "a rollback is not rolled back, and the record of the change lets a later run finish it",
 	}}
@@ -150,21 +152,43 @@ func (r *run) requireWithCurrentMembers(ctx context.Context, steps []numberedSte
 func (r *run) checkLock(ctx context.Context, steps []numberedStep) error {
 	if r.isRollback() {
 		name := steps[0].Host
-		c, err := r.changeOn(name)
+		c, err := changeOn(r.observer, name)
 		if err != nil {
 			return err
 		}
 		if isDownForChange(r.view, name, c) {
-			return r.checkLockOrClaim(ctx, name)
+			return r.locker().checkOrClaim(ctx, r.view, name)
 		}
 	}
 	if r.plan.NoCluster || r.plan.ReadOnly {
 		return nil
 	}
-	return r.checkLockHeld(ctx, r.view)
+	return r.locker().checkHeld(ctx, r.view)
 }
 
 func (r *run) noteForPostgresWatch(_ context.Context, a plan.Act) error {
-	r.watch.noteAction(r.view, a)
+	r.postgres.noteAction(r.view, a)
 	return nil
+}
+
+// tryStartBefore queries the members again after a trial start, because that takes time.
+func (r *run) tryStartBefore(ctx context.Context, a plan.Act) error {
+	tried, err := r.trials().tryBefore(ctx, r.view, a)
+	if err != nil || !tried {
+		return err
+	}
+	return r.refresh(ctx, r.scope(fact.Subjects(r.plan.Subjects)))
+}
+
+// probeClientsBefore observes the scope again after the probes of the clients, because those take time.
+func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.Act) error {
+	e, isTracked := r.changes().effectOf(r.view, a)
+	if !isTracked {
+		return nil
+	}
+	hasProbed, err := r.clients().probeBefore(ctx, r.view, e)
+	if err != nil || !hasProbed {
+		return err
+	}
+	return r.refresh(ctx, scope)
 }

@@ -12,7 +12,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
-func (r *run) killPoint(rec journal.Record, state journal.State) {
+// A recorder writes the journal of one procedure, and stops at its kill points.
+type recorder struct {
+	*Runner
+	procedure plan.Procedure
+}
+
+func (r recorder) killPoint(rec journal.Record, state journal.State) {
 	r.killPointLock.Acquire()
 	defer r.killPointLock.Release()
 	r.killPoints++
@@ -40,7 +46,7 @@ func (r *Runner) Record(rec journal.Record) error {
 }
 
 // record is Record for the run's procedure.
-func (r *run) record(rec journal.Record) error {
+func (r recorder) record(rec journal.Record) error {
 	rec.Procedure = r.procedure.String()
 	if r.part.omits(rec) {
 		return nil
@@ -48,7 +54,7 @@ func (r *run) record(rec journal.Record) error {
 	return r.Record(rec)
 }
 
-func (r *run) warn(detail string) error {
+func (r recorder) warn(detail string) error {
 	return r.record(journal.Record{State: journal.Warned, Detail: detail})
 }
 
@@ -66,13 +72,13 @@ func (r *run) endRecord(s numberedStep, state journal.State, took time.Duration)
 }
 
 // recordWait journals what a step waits for.
-func (r *run) recordWait(s numberedStep, why string) error {
+func (r recorder) recordWait(s numberedStep, why string) error {
 	return r.record(journal.RecordWithState(s.rec, journal.Waiting, why, 0))
 }
 
 // recordFailure journals the end of a run that failed or was refused. It marks a refusal that came
 // after a change, because such a refusal did not leave everything as it was.
-func (r *run) recordFailure(err error) error {
+func (r recorder) recordFailure(err error) error {
 	rec := journal.Record{State: journal.Failed}
 	var ref *plan.Refusal
 	if errors.As(err, &ref) {
@@ -89,7 +95,7 @@ func (r *run) recordFailure(err error) error {
 // The audit trail of a run (-reason, lines in the hosts' journals) and its -notAfter limit.
 
 // reasonSuffix returns the suffix that adds the user's reason to a record, if one was given.
-func (r *run) reasonSuffix() string {
+func (r recorder) reasonSuffix() string {
 	if r.Reason == "" {
 		return ""
 	}

@@ -17,11 +17,11 @@ import (
 func LostRowsOf(r Result) []string { return r.lostRows }
 
 // checkAbandonedKeys fails a repair if a replica that lacks rows was promoted after an earlier one had ended.
-func (r *run) checkAbandonedKeys(ctx context.Context) error {
+func (pv *postgresVerdict) checkAbandonedKeys(ctx context.Context, v view.View) error {
 	var remaining []view.KeptKey
 	var failures []error
-	all := r.observer.StateDir().ReadKeptKeys()
-	target := plan.TargetOf(r.procedure)
+	all := pv.observer.StateDir().ReadKeptKeys()
+	target := plan.TargetOf(pv.procedure)
 	isForThisRun := func(kept view.KeptKey) bool { return kept.By == target || recovery.StartsMembers(target) }
 	if !slices.ContainsFunc(all, isForThisRun) {
 		return nil
@@ -30,19 +30,19 @@ func (r *run) checkAbandonedKeys(ctx context.Context) error {
 	for _, kept := range all {
 		prefixes = append(prefixes, kept.Prefix)
 	}
-	v := observe.AddLiveScopes(ctx, r.observer, r.view, prefixes)
+	v = observe.AddLiveScopes(ctx, pv.observer, v, prefixes)
 	for _, kept := range all {
 		fate := recovery.FateOf(v, kept)
 		if fate.IsOpen {
 			remaining = append(remaining, kept)
 		}
-		if fate.Loss != "" && !slices.Contains(r.result.lostRows, fate.Advice) {
+		if fate.Loss != "" && !slices.Contains(pv.lostRows, fate.Advice) {
 			failures = append(failures, PostgresError{errors.New(fate.Loss)})
-			r.result.lostRows = append(r.result.lostRows, fate.Advice)
+			pv.lostRows = append(pv.lostRows, fate.Advice)
 		}
 	}
-	if err := r.observer.StateDir().WriteKeptKeys(remaining); err != nil { // the repair matters more than its record
-		failures = append(failures, r.warn(err.Error()))
+	if err := pv.observer.StateDir().WriteKeptKeys(remaining); err != nil { // the repair matters more than its record
+		failures = append(failures, pv.warn(err.Error()))
 	}
 	return errors.Join(failures...)
 }

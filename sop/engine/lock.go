@@ -21,7 +21,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -192,34 +191,6 @@ func releaseStaleLock(ctx context.Context, s *observe.Observer, v view.View) {
 	}
 }
 
-// takeLock takes the run lock and makes a probe write through every voter. These are the first
-// writes of a run.
-func (r *run) takeLock(ctx context.Context, v view.View) error {
-	waiting := func(why string) {
-		_ = r.record(journal.Record{State: journal.Waiting, Detail: why})
-	}
-	hasQuorum, hasAlarm := v.Votes().HasQuorum(), len(v.Alarms()) > 0
-	if v.Linear && hasQuorum && hasAlarm { // the lock in the cluster can still be read
-		if err := checkUnlocked(ctx, r.observer); err != nil {
-			return lockRefusal(err)
-		}
-	}
-	if err := r.acquireLock(ctx, v, waiting); err != nil {
-		return lockRefusal(err)
-	}
-	if r.plan.NoCluster || !hasQuorum || hasAlarm {
-		return nil
-	}
-	if err := r.probeVoters(ctx, v, r.plan.Parting, waiting); err != nil {
-		releaseLock(ctx, r.observer)
-		return err
-	}
-	if v.Admin.ClusterID != v.ClusterID() { // first contact, or the user has accepted this cluster ID
-		return r.observer.StateDir().RecordClusterID(v.ClusterID())
-	}
-	return nil
-}
-
 // lockRefusal converts a failure to take the lock into a refusal with the cause and a remedy.
 func lockRefusal(err error) error {
 	var held *Locked
@@ -260,20 +231,4 @@ func lockRefusal(err error) error {
 		}
 	}
 	return err
-}
-
-// checkLockHeld checks the lock immediately before a change. It skips the check if there is no
-// quorum: if this run has made the cluster unavailable, another etcdrill process cannot change
-// it either.
-func (r *run) checkLockHeld(ctx context.Context, v view.View) error {
-	if !v.Votes().HasQuorum() {
-		return nil
-	}
-	// The check that came with v is enough, unless something has happened or been waited for since.
-	check := v.LockCheck
-	wasHeld := check != nil && v.Taken.After(r.actedAt) && check() == nil // check waits for etcd's answer
-	if wasHeld && r.observer.Now().Sub(v.Taken) < observe.ProgressGap {
-		return nil
-	}
-	return r.observer.CheckLock(ctx)
 }

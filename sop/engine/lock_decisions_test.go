@@ -49,7 +49,7 @@ func TestTakeLock(t *testing.T) {
 			r.observer.Run().Lock.Store(nil)
 			defer releaseLock(t.Context(), r.observer)
 			r.plan.NoCluster = c.noCluster
-			err := r.takeLock(t.Context(), c.view)
+			err := r.locker().take(t.Context(), r.plan, c.view)
 			if c.failsAt != claimed {
 				require.ErrorContains(t, err, c.failsAt)
 				return
@@ -64,7 +64,7 @@ func TestPendingLockWaitsForAQuorum(t *testing.T) {
 	triesKey := func(v view.View) bool {
 		r := newStubRun(t, v)
 		r.observer.Run().Lock.Load().ClusterLockPending = true
-		return r.completeLock(t.Context()) != nil
+		return r.locker().complete(t.Context(), r.view) != nil
 	}
 	row := Rows(t, triesKey)
 	row("the cluster serves", Voters(3), true)

@@ -125,23 +125,23 @@ func unlockStaleHosts(ctx context.Context, s *observe.Observer, v view.View, for
 
 // unlockAfterForeignRepair releases the host locks of a repair that this run has finished for another admin host.
 // They would refuse the next repair. Only a run without a quorum takes them, and this one holds the cluster's lock.
-func (r *run) unlockAfterForeignRepair(ctx context.Context) {
-	l := r.observer.Run().Lock.Load()
+func (lk locker) unlockAfterForeignRepair(ctx context.Context, pl plan.Plan, v view.View) {
+	l := lk.observer.Run().Lock.Load()
 	liftsFence := func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart }
-	if l == nil || len(l.LockedHosts) > 0 || !slices.ContainsFunc(r.plan.Steps(), liftsFence) {
+	if l == nil || len(l.LockedHosts) > 0 || !slices.ContainsFunc(pl.Steps(), liftsFence) {
 		return
 	}
 	release := func(name string) error {
-		ctx, stop := context.WithTimeout(ctx, r.observer.Deadlines[plan.Looking])
+		ctx, stop := context.WithTimeout(ctx, lk.observer.Deadlines[plan.Looking])
 		defer stop()
-		facts, err := r.observer.QueryHost(ctx, r.view, name, host.Question{Files: []string{host.LockPath}})
+		facts, err := lk.observer.QueryHost(ctx, v, name, host.Question{Files: []string{host.LockPath}})
 		token, _, _ := strings.Cut(string(facts.Files[host.LockPath].Content), "\n")
 		if err != nil || token == "" {
 			return err
 		}
-		return ApplyOnHost(ctx, r.observer, name, host.Release{Token: token}, r.view)
+		return ApplyOnHost(ctx, lk.observer, name, host.Release{Token: token}, v)
 	}
-	_ = parallel.FirstError(guard.ReachableHostNames(r.view), release) // a refusal says how to remove a lock that stays
+	_ = parallel.FirstError(guard.ReachableHostNames(v), release) // a refusal says how to remove a lock that stays
 }
 
 func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, hosts []string) error {

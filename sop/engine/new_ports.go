@@ -14,9 +14,9 @@ import (
 )
 
 // testNewPorts returns the safeguard that refuses the run if a firewall is in the way of its new members.
-func (r *run) testNewPorts(ctx context.Context, v view.View) []plan.Safeguard {
-	joining := joiningHosts(r.procedure, v)
-	refusal := r.refuseFirewalls(ctx, v, joining)
+func (po *planObserver) testNewPorts(ctx context.Context, v view.View) []plan.Safeguard {
+	joining := joiningHosts(po.procedure, v)
+	refusal := po.refuseFirewalls(ctx, v, joining)
 	if refusal == nil {
 		return nil
 	}
@@ -60,11 +60,11 @@ func withPortTest(pl plan.Plan, test []plan.Safeguard) plan.Plan {
 }
 
 // refuseFirewalls returns nil if no route of some new members seems to be blocked.
-func (r *run) refuseFirewalls(ctx context.Context, v view.View, joining []string) *plan.Refusal {
+func (w waiter) refuseFirewalls(ctx context.Context, v view.View, joining []string) *plan.Refusal {
 	if !v.Linear {
 		return nil // the cluster has a problem of its own
 	}
-	blocked := r.observer.BlockedRoutes(ctx, v, guard.RoutesOfNewMembers(v, joining))
+	blocked := w.observer.BlockedRoutes(ctx, v, guard.RoutesOfNewMembers(v, joining))
 	if len(blocked) == 0 {
 		return nil
 	}
@@ -72,18 +72,18 @@ func (r *run) refuseFirewalls(ctx context.Context, v view.View, joining []string
 	for _, route := range blocked {
 		hosts = textfmt.AppendNew(hosts, route.From, route.To)
 	}
-	return guard.RefuseBlockedRoutes(r.observer.ReadFirewalls(ctx, v, hosts), blocked)
+	return guard.RefuseBlockedRoutes(w.observer.ReadFirewalls(ctx, v, hosts), blocked)
 }
 
 // withFirewallAdvice adds to the timeout of a wait for a new member that runs. Before its start, a firewall that
 // rejects connections could not be distinguished from a port without a listener.
-func (r *run) withFirewallAdvice(ctx context.Context, v view.View, name string, failed error) error {
+func (w waiter) withFirewallAdvice(ctx context.Context, v view.View, name string, failed error) error {
 	m, _ := v.At(name)
 	_, exits := errors.AsType[*guard.Falling](failed)
 	if !m.Learner || exits || !v.HasEtcdProcess(name) {
 		return failed
 	}
-	if refusal := r.refuseFirewalls(ctx, v, []string{name}); refusal != nil {
+	if refusal := w.refuseFirewalls(ctx, v, []string{name}); refusal != nil {
 		return fmt.Errorf("%w; %s; %s", failed, refusal.Found, plan.FormatText(v, refusal.Hint))
 	}
 	if v.Caller().Tunnel && !v.LookAt(name).Answers() { // SSH does not say why a connection fails

@@ -12,22 +12,27 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// observeFirst makes the first observation of a run. It makes it again if a silent host answers whose data the
+// A planObserver observes all that a plan and its safeguards are made from.
+type planObserver struct {
+	waiter
+	portTest []plan.Safeguard // see testNewPorts
+}
+
+// observe makes the first observation of a run. It makes it again if a silent host answers whose data the
 // plan would give up.
-func (r *run) observeFirst(ctx context.Context, forReal bool) (view.View, error) {
-	defer r.observer.RememberSilence(ctx)()
+func (po *planObserver) observe(ctx context.Context, forReal bool) (view.View, error) {
+	defer po.observer.RememberSilence(ctx)()
 	var awaited []string
 	for {
-		v, err := r.observeWithEvidence(ctx, forReal)
+		v, err := po.observeWithEvidence(ctx, forReal)
 		if err != nil {
 			return v, err
 		}
-		answered, err := r.awaitHostsAtRisk(ctx, v, awaited, forReal)
+		answered, err := po.awaitHostsAtRisk(ctx, v, awaited, forReal)
 		if len(answered) == 0 || err != nil {
 			return v, err
 		}
@@ -37,29 +42,29 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (view.View, error)
 
 // observeWithEvidence observes all that a plan and its safeguards read. It waits for members that an interrupted
 // run restarted and that are still starting. If that wait times out, the safeguards report the state that they find.
-func (r *run) observeWithEvidence(ctx context.Context, forReal bool) (v view.View, err error) {
-	r.observer.ForgetSurvey()
-	defer r.observer.PrepareHealth(ctx)()
+func (po *planObserver) observeWithEvidence(ctx context.Context, forReal bool) (v view.View, err error) {
+	po.observer.ForgetSurvey()
+	defer po.observer.PrepareHealth(ctx)()
 	defer func() {
 		if err == nil {
-			v = r.observer.FindOwnRevisions(ctx, v)
-			r.portTest = r.testNewPorts(ctx, v)
-			v, err = addRemovalEvidence(ctx, r.observer, r.procedure, r.observer.SurveyCopies(ctx, v)), ctx.Err()
+			v = po.observer.FindOwnRevisions(ctx, v)
+			po.portTest = po.testNewPorts(ctx, v)
+			v, err = addRemovalEvidence(ctx, po.observer, po.procedure, po.observer.SurveyCopies(ctx, v)), ctx.Err()
 		}
 	}()
-	v, err = r.observeForPlan(ctx, forReal)
-	if err == nil && r.beginReadingPostgres(ctx, v) {
-		v, err = r.observeForPlan(ctx, forReal)
+	v, err = po.observeForPlan(ctx, forReal)
+	if err == nil && po.beginReadingPostgres(ctx, v) {
+		v, err = po.observeForPlan(ctx, forReal)
 	}
-	awaits := plan.TraitsOf(r.procedure).Awaits
+	awaits := plan.TraitsOf(po.procedure).Awaits
 	if err != nil || !forReal || awaits(v) == nil {
 		return v, err
 	}
 	rec := journal.Record{Title: "wait for members", Etcd: true}
-	if _, err := r.waitUntil(ctx, rec, awaits, r.observer.Deadlines[plan.Electing], fact.Scope(fact.EveryHost), v); ctx.Err() != nil {
+	if _, err := po.waitUntil(ctx, rec, awaits, po.observer.Deadlines[plan.Electing], fact.Scope(fact.EveryHost), v); ctx.Err() != nil {
 		return v, err
 	}
-	return r.observeForPlan(ctx, forReal)
+	return po.observeForPlan(ctx, forReal)
 }
 
 // addRemovalEvidence adds the evidence that only a plan needs that takes a working member or a copy away.
@@ -111,23 +116,23 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 // An election shows only between two observations that are a second apart. If the cluster
 // is steady, that second cannot change the plan, so it is left to confirmLeader: a
 // refusal or an empty plan does not wait for it.
-func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, error) {
-	first, err := r.firstSightOfMembers(ctx)
+func (po *planObserver) observeForPlan(ctx context.Context, forReal bool) (view.View, error) {
+	first, err := po.firstSightOfMembers(ctx)
 	if err != nil {
 		return first, err
 	}
-	whole, err := r.observer.Observe(ctx, r.planScope(forReal))
+	whole, err := po.observer.Observe(ctx, po.planScope(forReal))
 	if err != nil || !whole.Exists() {
 		return whole, err
 	}
 	if !first.Exists() {
 		first = whole
 	}
-	v, err := r.observer.Observe(ctx, r.remainingScope(whole, forReal))
+	v, err := po.observer.Observe(ctx, po.remainingScope(whole, forReal))
 	if err != nil {
 		return whole, err
 	}
-	v, err = r.ruleOutElection(ctx, v, first, forReal)
+	v, err = po.ruleOutElection(ctx, v, first, forReal)
 	if err != nil {
 		return whole, err
 	}
@@ -136,21 +141,21 @@ func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, erro
 
 // firstSightOfMembers returns the observation with which the leader is compared. The caller may have made
 // one. If that is too old, the result is empty, and the next observation takes its place.
-func (r *run) firstSightOfMembers(ctx context.Context) (view.View, error) {
-	last := r.observer.LastObservation()
+func (po *planObserver) firstSightOfMembers(ctx context.Context) (view.View, error) {
+	last := po.observer.LastObservation()
 	switch {
 	case !last.Linear:
-		return r.observer.Observe(ctx, fact.Scope(r.subjects()))
-	case r.observer.Now().Sub(last.MembersQueriedAt) >= observe.ProgressGap:
+		return po.observer.Observe(ctx, fact.Scope(po.subjects()))
+	case po.observer.Now().Sub(last.MembersQueriedAt) >= observe.ProgressGap:
 		return view.View{}, nil
 	}
 	return last, nil
 }
 
 // planScope has every host, and the members' costly answers.
-func (r *run) planScope(forReal bool) view.Scope {
-	traits := plan.TraitsOf(r.procedure)
-	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.ProxyMembers,
+func (po *planObserver) planScope(forReal bool) view.Scope {
+	traits := plan.TraitsOf(po.procedure)
+	return po.scope(po.subjects(), fact.EveryHost, fact.PeerLinks, fact.ProxyMembers,
 		fact.If(forReal, fact.Hashes),
 		fact.If(traits.IsDestructive, fact.Dependents),
 		fact.If(forReal && len(traits.Subjects) > 0, fact.DiskLatency),
@@ -159,32 +164,32 @@ func (r *run) planScope(forReal bool) view.Scope {
 
 // remainingScope has what only an observation of planScope shows to be needed. The files of a host say what
 // else to ask it.
-func (r *run) remainingScope(v view.View, forReal bool) view.Scope {
-	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.OnlyMissing,
-		fact.If(plan.TraitsOf(r.procedure).NeedsStoredMembers(v), fact.StoredMembers),
+func (po *planObserver) remainingScope(v view.View, forReal bool) view.Scope {
+	return po.scope(po.subjects(), fact.EveryHost, fact.PeerLinks, fact.OnlyMissing,
+		fact.If(plan.TraitsOf(po.procedure).NeedsStoredMembers(v), fact.StoredMembers),
 		fact.If(forReal, fact.InventoryWritable),
 	)
 }
 
 // ruleOutElection sets when the leader counts as stable. It returns v if the cluster has been steady since
 // first. Otherwise it waits until then, and observes the members again.
-func (r *run) ruleOutElection(ctx context.Context, v, first view.View, forReal bool) (_ view.View, err error) {
-	r.stableAt = first.Taken.Add(observe.ProgressGap)
+func (po *planObserver) ruleOutElection(ctx context.Context, v, first view.View, forReal bool) (_ view.View, err error) {
+	po.stableAt = first.Taken.Add(observe.ProgressGap)
 	if steadySince(v, first) {
-		if seen, ok := TermRecordedAt(r.observer, v); ok && seen.Before(first.Taken) {
-			r.stableAt = seen.Add(observe.ProgressGap)
+		if seen, ok := TermRecordedAt(po.observer, v); ok && seen.Before(first.Taken) {
+			po.stableAt = seen.Add(observe.ProgressGap)
 		}
 		return v, nil
 	}
 	if forReal {
-		err = r.awaitStableLeader(ctx)
+		err = po.awaitStableLeader(ctx)
 	} else { // a dry run has no journal
-		err = wait.Sleep(ctx, r.stableAt.Sub(r.observer.Now()))
+		err = wait.Sleep(ctx, po.stableAt.Sub(po.observer.Now()))
 	}
 	if err != nil {
 		return v, err
 	}
-	return r.observer.Observe(ctx, r.scope(r.subjects()))
+	return po.observer.Observe(ctx, po.scope(po.subjects()))
 }
 
 // steadySince reports whether nothing is in motion: the leader and its term are the same,
@@ -213,12 +218,12 @@ func agreedTerm(v view.View) uint64 {
 }
 
 // awaitStableLeader waits until the leader was first seen a second ago.
-func (r *run) awaitStableLeader(ctx context.Context) error {
-	rest := r.stableAt.Sub(r.observer.Now())
+func (w waiter) awaitStableLeader(ctx context.Context) error {
+	rest := w.stableAt.Sub(w.observer.Now())
 	if rest <= 0 {
 		return nil
 	}
-	if err := r.record(journal.Record{State: journal.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
+	if err := w.record(journal.Record{State: journal.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
 		return err
 	}
 	return wait.Sleep(ctx, rest)
@@ -244,55 +249,4 @@ func TermRecordedAt(s *observe.Observer, v view.View) (time.Time, bool) {
 		}
 	}
 	return time.Time{}, false
-}
-
-// confirmLeader takes the second observation that observeForPlan has left out, and checks that the
-// leader has stayed. It comes before the lock, which is the first write of a run.
-func (r *run) confirmLeader(ctx context.Context) error {
-	if !r.view.MembersQueriedAt.Before(r.stableAt) {
-		return nil
-	}
-	if err := r.awaitStableLeader(ctx); err != nil {
-		return err
-	}
-	if err := r.refresh(ctx, r.scope(r.subjects())); err != nil {
-		return err
-	}
-	isAnother := func(s plan.Safeguard) bool { return s.Name != safeguard.OneCluster }
-	return r.require(ctx, slices.DeleteFunc(slices.Clone(r.plan.Needs), isAnother), "")
-}
-
-// look replaces the run's view by a new observation.
-func (r *run) look(ctx context.Context, scope view.Scope) error {
-	fresh, err := r.observer.Observe(ctx, scope)
-	if err == nil {
-		r.view = fresh
-	}
-	return err
-}
-
-// refresh is look, but keeps the members' costly answers that the scope does not ask for again.
-func (r *run) refresh(ctx context.Context, scope view.Scope) error {
-	fresh, err := r.observer.Observe(ctx, scope)
-	if err == nil {
-		r.view = view.WithCostlyFields(fresh, r.view)
-	}
-	return err
-}
-
-// scope returns the union of some facts, and of what the procedure asks of every observation.
-func (r *run) scope(facts ...fact.Fact) view.Scope {
-	return plan.ScopeOf(r.procedure, fact.Scope(facts...))
-}
-
-// subjects are those of the procedure.
-func (r *run) subjects() fact.Fact { return fact.Subjects(plan.TraitsOf(r.procedure).Subjects) }
-
-// about is the host of a step or a check, and the subjects of the plan.
-func (r *run) about(host string) fact.Fact {
-	return fact.All(fact.Host(host), fact.Subjects(r.plan.Subjects))
-}
-
-func (r *run) scopeOfHost(name string) view.Scope {
-	return r.scope(fact.Host(name), r.subjects())
 }

@@ -168,14 +168,14 @@ func (r *run) awaitEarlierCommand(ctx context.Context, scope view.Scope, a plan.
 }
 
 // awaitCommands returns when no command runs on a host.
-func (r *run) awaitCommands(ctx context.Context, v view.View, name string) error {
-	ctx, stop := context.WithTimeout(ctx, r.observer.Deadlines[plan.Installing])
+func (w waiter) awaitCommands(ctx context.Context, v view.View, name string) error {
+	ctx, stop := context.WithTimeout(ctx, w.observer.Deadlines[plan.Installing])
 	defer stop()
 	report := time.AfterFunc(waitRecordInterval, func() {
-		_ = r.record(journal.Record{State: journal.Waiting, Host: name, Detail: "an earlier command still runs on " + name})
+		_ = w.record(journal.Record{State: journal.Waiting, Host: name, Detail: "an earlier command still runs on " + name})
 	})
 	defer report.Stop()
-	return ApplyOnHost(ctx, r.observer, name, host.Command{}, v)
+	return ApplyOnHost(ctx, w.observer, name, host.Command{}, v)
 }
 
 // watchQuorumDuring warns at once if the cluster loses its quorum while a command runs, and the run has
@@ -185,7 +185,7 @@ func (r *run) watchQuorumDuring(ctx context.Context, a plan.Act, v view.View) (s
 	if plan.KindOf(a) != plan.ActCommand || !v.Linear {
 		return func() {}
 	}
-	c, _ := r.changeOn(name) // the gate has just read it
+	c, _ := changeOn(r.observer, name) // the gate has just read it
 	if !isDownForChange(v, name, c) {
 		return func() {}
 	}
@@ -210,9 +210,9 @@ func (r *run) watchQuorumDuring(ctx context.Context, a plan.Act, v view.View) (s
 }
 
 // withRunningCommands adds to the error of an interrupted run what a command has left behind.
-func (r *run) withRunningCommands(failed error) error {
-	for _, name := range r.changes.pending() {
-		c, _ := r.changeOn(name) // the next run reports the error
+func (ct changeTracker) withRunningCommands(failed error) error {
+	for _, name := range ct.states.pending() {
+		c, _ := changeOn(ct.observer, name) // the next run reports the error
 		if c.Commands && c.Restarts {
 			failed = fmt.Errorf("%w; etcd on %s stays stopped, and a command may still run there: "+
 				"the same etcdrill command waits for it and goes on", failed, name)

@@ -53,21 +53,21 @@ func settingsAtStart(v view.View, name string, c statedir.Change) (values settin
 }
 
 // patronictlBefore repeats with patronictl one probe of each Patroni against a member that is about to change.
-func (r *run) patronictlBefore(ctx context.Context, name string, probes []view.ClientProbe) []view.ClientProbe {
+func (cc clientChecker) patronictlBefore(ctx context.Context, v view.View, name string, probes []view.ClientProbe) []view.ClientProbe {
 	isChosen := map[string]bool{}
 	var chosen []view.ClientProbe
 	for _, p := range probes {
 		isOfMember := name == statedir.WholeCluster || p.MemberHost == name
-		if isOfMember && !isChosen[p.Client()] && observe.MayRepeatWithPatronictl(r.view, p) {
+		if isOfMember && !isChosen[p.Client()] && observe.MayRepeatWithPatronictl(v, p) {
 			isChosen[p.Client()] = true
 			chosen = append(chosen, p)
 		}
 	}
-	return r.observer.RepeatWithPatronictl(ctx, r.view, chosen)
+	return cc.observer.RepeatWithPatronictl(ctx, v, chosen)
 }
 
 // withPatronictl adds to some probes the requests of patronictl that have these keys.
-func (r *run) withPatronictl(ctx context.Context, v view.View, probes []view.ClientProbe, keys []string) []view.ClientProbe {
+func (cc clientChecker) withPatronictl(ctx context.Context, v view.View, probes []view.ClientProbe, keys []string) []view.ClientProbe {
 	isWanted := map[string]bool{}
 	for _, key := range keys {
 		if probeKey, isOwn := strings.CutSuffix(key, patronictlSuffix); isOwn {
@@ -75,5 +75,5 @@ func (r *run) withPatronictl(ctx context.Context, v view.View, probes []view.Cli
 		}
 	}
 	wanted := slices.DeleteFunc(slices.Clone(probes), func(p view.ClientProbe) bool { return !isWanted[requestKey(p)] })
-	return slices.Concat(probes, r.observer.RepeatWithPatronictl(ctx, v, wanted))
+	return slices.Concat(probes, cc.observer.RepeatWithPatronictl(ctx, v, wanted))
 }

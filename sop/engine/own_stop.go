@@ -3,9 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
-	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -18,20 +16,20 @@ import (
 // plan would itself follow with a start: effectOf records no other.
 
 // undoOwnStops rolls back the changes whose members are still stopped. It returns nil if there are none.
-func (r *run) undoOwnStops(ctx context.Context, v view.View, failed error) (view.View, error) {
+func (ct changeTracker) undoOwnStops(ctx context.Context, v view.View, failed error) (view.View, error) {
 	var results []error
-	for _, name := range r.changes.hostsIn(changeRecorded, changeUnchecked) {
-		c, err := r.changeOn(name)
+	for _, name := range ct.states.hostsIn(changeRecorded, changeUnchecked) {
+		c, err := changeOn(ct.observer, name)
 		if err != nil {
 			return v, errors.Join(failed, err)
 		}
 		if !c.Restarts {
 			continue
 		}
-		if fresh, err := r.observer.Observe(ctx, r.scopeOfHost(name)); err == nil { // otherwise the last one decides
+		if fresh, err := ct.observer.Observe(ctx, ct.scopeOfHost(name)); err == nil { // otherwise the last one decides
 			v = fresh
 		}
-		wasStarted := r.changes.state(name) == changeUnchecked && !awaitsStart(v, name, c)
+		wasStarted := ct.states.of(name) == changeUnchecked && !awaitsStart(v, name, c)
 		if wasStarted || !isLeftStopped(v, name, c) {
 			continue
 		}
@@ -40,7 +38,7 @@ func (r *run) undoOwnStops(ctx context.Context, v view.View, failed error) (view
 			Found:     failed.Error(),
 			Cause:     statedir.StepFailed,
 		}
-		v, err = r.rollBack(ctx, name, c, v)
+		v, err = ct.rollback.undo(ctx, name, c, v)
 		results = append(results, err)
 	}
 	return v, errors.Join(results...)
@@ -64,31 +62,16 @@ func isDownForChange(v view.View, name string, c statedir.Change) bool {
 func (r *run) failBeforeSteps(ctx context.Context, failed error) error {
 	if errors.Is(failed, plan.ErrRefused) && !r.view.Linear {
 		var undone error
-		if r.view, undone = r.undoOwnStops(ctx, r.view, failed); undone != nil {
+		if r.view, undone = r.changes().undoOwnStops(ctx, r.view, failed); undone != nil {
 			r.result.View = r.view
 			return r.recordFailure(undone)
 		}
 	}
-	return r.recordFailure(r.withSigningRequests(ctx, failed))
-}
-
-// checkLockOrClaim is the check of the lock for a rollback that brings a member back. If etcd does not
-// answer, the run locks that host instead, as any run does that begins without a quorum.
-func (r *run) checkLockOrClaim(ctx context.Context, name string) error {
-	l := r.observer.Run().Lock.Load()
-	if l != nil && slices.Contains(l.LockedHosts, name) {
-		return l.KnownLoss()
-	}
-	brief, stop := context.WithTimeout(ctx, observe.ProgressGap)
-	defer stop()
-	if err := r.observer.CheckLock(brief); err == nil || errors.Is(err, observe.ErrLockLost) {
-		return err
-	}
-	return claimHost(ctx, r.observer, l, r.view, name)
+	return r.recordFailure(withSigningRequests(ctx, r.observer, r.plan, r.view, failed))
 }
 
 // staysWithoutQuorum reports whether it is no use to wait for a member that was just started.
-func (r *run) staysWithoutQuorum(ctx context.Context, v view.View, started string) bool {
+func (r rollback) staysWithoutQuorum(ctx context.Context, v view.View, started string) bool {
 	if v.Linear {
 		return false
 	}

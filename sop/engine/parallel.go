@@ -29,7 +29,7 @@ type runState struct {
 	killPointLock parallel.Semaphore // serializes kill points
 	killPoints    int
 
-	changes        *changeTracker
+	memberChanges
 	failedDonors   map[string]string // see observe.RunState
 	failedAttempts sync.Map          // has the view.Attempts of this call of Do
 	latest         *observe.RunState // of the latest run
@@ -39,7 +39,7 @@ func newRunState() *runState {
 	return &runState{
 		journalLock:   make(parallel.Semaphore, 1),
 		killPointLock: make(parallel.Semaphore, 1),
-		changes:       newChangeTracker(),
+		memberChanges: newMemberChanges(),
 		failedDonors:  map[string]string{},
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 // patronisCanReconnect returns a failing safeguard if the plan ends connections to a member, and a Patroni
 // works only through those that it has open, because its user can no longer read its TLS files.
-func (r *run) patronisCanReconnect(ctx context.Context, v view.View) []plan.Safeguard {
+func (cc clientChecker) patronisCanReconnect(ctx context.Context, pl plan.Plan, v view.View) []plan.Safeguard {
 	leader, hasLeader := v.Leader()
-	if !hasLeader || !endsConnections(r.plan, v) {
+	if !hasLeader || !endsConnections(pl, v) {
 		return nil
 	}
 	atRisk := map[[2]string]bool{} // by host and file
@@ -30,7 +30,7 @@ func (r *run) patronisCanReconnect(ctx context.Context, v view.View) []plan.Safe
 		return nil
 	}
 	var refusals plan.RefusalList
-	for _, p := range r.probeClients(ctx, v, v.HostOf(leader)) {
+	for _, p := range cc.probe(ctx, v, v.HostOf(leader)) {
 		if p.KeyDenied && atRisk[[2]string{p.Host, p.File}] {
 			refusals = append(refusals, &plan.Refusal{
 				Host:   p.Host,

@@ -17,7 +17,7 @@ type planRule struct {
 	after []string // the rules whose result it reads
 	// A rollback has no plan. Either inRollback checks its actions before the first of them, or
 	// notInRollback says why that is not needed.
-	inRollback    func(r *run, ctx context.Context, v view.View, u undo) (obstacle string, err error)
+	inRollback    func(r rollback, ctx context.Context, v view.View, u undo) (obstacle string, err error)
 	notInRollback string
 }
 
@@ -113,7 +113,7 @@ func planRules() []planRule {
 		name:       "settings of a start",
 		apply:      forAnyProcedure(guard.WithStartSafeguards),
 		after:      []string{"shared certificates"},
-		inRollback: (*run).whyUnsafeToStart,
+		inRollback: rollback.whyUnsafeToStart,
 	}, {
 		name:          "endpoints in use",
 		apply:         forAnyProcedure(withEndpointsKept),
@@ -131,12 +131,12 @@ func planRules() []planRule {
 		name:       "certificates",
 		apply:      withCertSafeguards,
 		after:      []string{"shared certificates"},
-		inRollback: (*run).whyCertsStay,
+		inRollback: rollback.whyCertsStay,
 	}, {
 		name:       "data",
 		apply:      forAnyProcedure(applyDataRules),
 		after:      []string{"transfers before peer URLs"},
-		inRollback: (*run).whyWritesWouldBeLost,
+		inRollback: rollback.whyWritesWouldBeLost,
 	}, {
 		name:          "stops without answers",
 		apply:         forAnyProcedure(withoutBlindStops),

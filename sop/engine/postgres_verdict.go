@@ -24,25 +24,32 @@ type PostgresError struct{ Cause error }
 func (e PostgresError) Error() string { return e.Cause.Error() }
 func (e PostgresError) Unwrap() error { return e.Cause }
 
-// checkPostgres gives the verdict on the PostgreSQL clusters that a run has acted on. After a change,
+// A postgresVerdict decides how a plan has left PostgreSQL.
+type postgresVerdict struct {
+	waiter
+	plan     plan.Plan
+	lostRows []string // see LostRowsOf
+}
+
+// check gives the verdict on the PostgreSQL clusters that a run has acted on. After a change,
 // Patroni first gets the time that it needs to return by itself.
-func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error) {
-	isSafe := r.hasNoProblem(func(step.PostgresProblem) bool { return true })
+func (pv *postgresVerdict) check(ctx context.Context, v view.View) (view.View, error) {
+	isSafe := pv.hasNoProblem(func(step.PostgresProblem) bool { return true })
 	reportsPause := func(h string) bool {
 		status, _ := v.PatroniStatusOn(h)
 		return status.Paused
 	}
 	if slices.ContainsFunc(plan.PostgresHosts(v), reportsPause) { // an earlier recovery may have left that
-		v = observe.AddPausedScopes(ctx, r.observer, v)
+		v = observe.AddPausedScopes(ctx, pv.observer, v)
 	}
 	if isSafe(v) == nil {
 		return v, nil
 	}
-	left := recovery.ReturnTimeOn(v, plan.PostgresHosts(v)...) - r.observer.Now().Sub(cmp.Or(r.actedAt, r.lockedAt))
-	hasWaitedForPrimary := slices.ContainsFunc(r.plan.Steps(), func(s plan.Step) bool { return s.ID == plan.StepWaitPrimary })
-	if (r.changed.Load() || hasWaitedForPrimary) && left > 0 {
+	left := recovery.ReturnTimeOn(v, plan.PostgresHosts(v)...) - pv.observer.Now().Sub(cmp.Or(pv.actedAt, pv.lockedAt))
+	hasWaitedForPrimary := slices.ContainsFunc(pv.plan.Steps(), func(s plan.Step) bool { return s.ID == plan.StepWaitPrimary })
+	if (pv.changed.Load() || hasWaitedForPrimary) && left > 0 {
 		var err error
-		if v, err = r.awaitPostgres(ctx, v, left); ctx.Err() != nil {
+		if v, err = pv.await(ctx, v, left); ctx.Err() != nil {
 			return v, err
 		}
 	}
@@ -52,27 +59,27 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 	return v, nil
 }
 
-// awaitPostgres waits while a cluster has a problem that may pass. It polls only the hosts of those clusters,
+// await waits while a cluster has a problem that may pass. It polls only the hosts of those clusters,
 // and then observes all.
-func (r *run) awaitPostgres(ctx context.Context, v view.View, timeout time.Duration) (_ view.View, err error) {
+func (pv *postgresVerdict) await(ctx context.Context, v view.View, timeout time.Duration) (_ view.View, err error) {
 	mayPass := func(p step.PostgresProblem) bool { return p.MayPass }
-	hasSettled := r.hasNoProblem(mayPass)
-	scopeOf := func(hosts []string) view.Scope { return r.scope(fact.OtherHosts(hosts...), fact.VIPManagerProbes) }
-	deadline := r.observer.Now().Add(timeout)
+	hasSettled := pv.hasNoProblem(mayPass)
+	scopeOf := func(hosts []string) view.Scope { return pv.scope(fact.OtherHosts(hosts...), fact.VIPManagerProbes) }
+	deadline := pv.observer.Now().Add(timeout)
 	for {
 		var hosts []string
-		for _, p := range step.PostgresProblemsOf(plan.TraitsOf(r.procedure), r.plan, v) {
+		for _, p := range step.PostgresProblemsOf(plan.TraitsOf(pv.procedure), pv.plan, v) {
 			if mayPass(p) {
 				hosts = append(hosts, health.PostgresState(v, p.Cluster).Hosts...)
 			}
 		}
 		rec := journal.Record{Title: "check PostgreSQL"}
-		v, err = r.waitUntil(ctx, rec, hasSettled, deadline.Sub(r.observer.Now()), scopeOf(hosts), v)
+		v, err = pv.waitUntil(ctx, rec, hasSettled, deadline.Sub(pv.observer.Now()), scopeOf(hosts), v)
 		all := plan.PostgresHosts(v)
 		if len(hosts) >= len(all) || ctx.Err() != nil {
 			return v, err
 		}
-		whole, failed := r.observer.Observe(ctx, scopeOf(all))
+		whole, failed := pv.observer.Observe(ctx, scopeOf(all))
 		if failed != nil {
 			return v, failed
 		}
@@ -84,9 +91,9 @@ func (r *run) awaitPostgres(ctx context.Context, v view.View, timeout time.Durat
 }
 
 // hasNoProblem holds while PostgreSQL has none of the problems that count.
-func (r *run) hasNoProblem(counts func(step.PostgresProblem) bool) plan.Condition {
+func (pv *postgresVerdict) hasNoProblem(counts func(step.PostgresProblem) bool) plan.Condition {
 	return func(v view.View) error {
-		problems := step.PostgresProblemsOf(plan.TraitsOf(r.procedure), r.plan, v)
+		problems := step.PostgresProblemsOf(plan.TraitsOf(pv.procedure), pv.plan, v)
 		if i := slices.IndexFunc(problems, counts); i >= 0 {
 			return errors.New(problems[i].WithRemedy(v))
 		}

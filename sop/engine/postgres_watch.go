@@ -33,8 +33,12 @@ func (e PostgresChangedError) Error() string {
 		"and in etcd's unit, such as an ExecStopPost=. Remove it, and start what has stopped, before you go on"
 }
 
-// A postgresWatch is the state of PostgreSQL before a run's first change.
+// A postgresWatch has the state of PostgreSQL before a run's first change. The zero one watches nothing.
 type postgresWatch struct {
+	waiter
+	starts []string // the hosts on which the plan starts etcd
+	warned []health.PostgresChange
+
 	before    view.View
 	instances []health.InstanceState
 	leaders   map[string]string // by the prefix of each cluster that had a leader key
@@ -55,30 +59,27 @@ type failover struct {
 	wasRepeated    bool
 }
 
-// watchPostgres remembers the instances that use this etcd. In a repair, it leaves out the
+// begin remembers the instances that use this etcd. In a repair, it leaves out the
 // clusters without a primary: the repair is meant to change those.
-func (r *run) watchPostgres(ctx context.Context) error {
-	if r.plan.ReadOnly {
+func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) error {
+	if pl.ReadOnly {
 		return nil
 	}
-	v := r.view
-	traits := plan.TraitsOf(r.procedure)
+	traits := plan.TraitsOf(w.procedure)
 	isRepair := traits.Recovers || traits.PausesPatroni || !recovery.AcceptsWrites(v)
 	instances := instancesToWatch(v, isRepair || v.ReadsPostgresData)
 	if !isRepair { // the run may restart the Patronis of a cluster that it resumes
-		resumed := resumedPrefixes(r.plan)
+		resumed := resumedPrefixes(pl)
 		instances = slices.DeleteFunc(instances, func(i health.InstanceState) bool { return resumed[i.Config.Prefix] })
 	}
-	w := &postgresWatch{
-		before:    v,
-		instances: instances,
-		isRolling: !isRepair && !r.plan.NoCluster && !isOutage(r.plan, v),
-		announced: announcedStops(r.plan, v),
-	}
-	if len(w.instances) == 0 {
+	if len(instances) == 0 {
 		return nil
 	}
-	r.watch = w
+	w.before = v
+	w.instances = instances
+	w.isRolling = !isRepair && !pl.NoCluster && !isOutage(pl, v)
+	w.announced = announcedStops(pl, v)
+	w.starts = effectsOf(pl).started
 	if isRepair {
 		return nil
 	}
@@ -88,9 +89,9 @@ func (r *run) watchPostgres(ctx context.Context) error {
 			prefixes = textfmt.AppendNew(prefixes, i.Config.Prefix)
 		}
 	}
-	leaders, err := r.observer.ReadLeaderKeys(ctx, v, prefixes)
+	leaders, err := w.observer.ReadLeaderKeys(ctx, v, prefixes)
 	if err != nil {
-		return cmp.Or(ctx.Err(), r.warnOfChanges(leaderKeysUnread(err)))
+		return cmp.Or(ctx.Err(), w.warnOfChanges(leaderKeysUnread(err)))
 	}
 	maps.DeleteFunc(leaders, func(_, name string) bool { return name == "" })
 	w.leaders = leaders
@@ -155,7 +156,7 @@ func disturbsMember(v view.View, a plan.Act) bool {
 
 // noteAction is called before each action of a step.
 func (w *postgresWatch) noteAction(v view.View, a plan.Act) {
-	if w == nil || !disturbsMember(v, a) {
+	if len(w.instances) == 0 || !disturbsMember(v, a) {
 		return
 	}
 	w.mu.Lock()
@@ -165,70 +166,69 @@ func (w *postgresWatch) noteAction(v view.View, a plan.Act) {
 }
 
 // compareBetweenMembers compares if the first of some steps begins the work on another member.
-func (r *run) compareBetweenMembers(ctx context.Context, next []numberedStep) error {
-	w := r.watch
-	if w == nil || r.inLane || !w.isRolling || len(w.unchecked) == 0 {
+func (w *postgresWatch) compareBetweenMembers(ctx context.Context, v view.View, next []numberedStep) error {
+	if !w.isRolling || len(w.unchecked) == 0 {
 		return nil
 	}
 	name := plan.HostOfAct(next[0].Act)
-	disturbsIt := func(s numberedStep) bool { return plan.HostOfAct(s.Act) == name && disturbsMember(r.view, s.Act) }
+	disturbsIt := func(s numberedStep) bool { return plan.HostOfAct(s.Act) == name && disturbsMember(v, s.Act) }
 	if slices.Contains(w.unchecked, name) || !slices.ContainsFunc(next, disturbsIt) {
 		return nil
 	}
 	awaitsItsStart := func(name string) bool {
-		return slices.Contains(effectsOf(r.plan).started, name) && !view.MemberStateOn(r.view, name).Unit.Runs()
+		return slices.Contains(w.starts, name) && !view.MemberStateOn(v, name).Unit.Runs()
 	}
 	if slices.ContainsFunc(w.unchecked, awaitsItsStart) {
 		return nil
 	}
 	w.unchecked = nil
-	return r.judgeChanges(ctx, r.postgresChanges(ctx, w.interrupted, false))
+	return w.judgeChanges(ctx, w.findChanges(ctx, v, w.interrupted, false))
 }
 
 // compareAtEnd uses the final observation, which has every host.
-func (r *run) compareAtEnd(ctx context.Context) error {
-	if r.watch == nil {
+func (w *postgresWatch) compareAtEnd(ctx context.Context, v view.View) error {
+	if len(w.instances) == 0 {
 		return nil
 	}
-	changes := r.postgresChanges(ctx, view.HostNames(r.watch.before), true)
-	return r.judgeChanges(ctx, append(changes, r.lostVIPs(ctx)...))
+	changes := w.findChanges(ctx, v, view.HostNames(w.before), true)
+	return w.judgeChanges(ctx, append(changes, w.lostVIPs(ctx, v)...))
 }
 
 // compareAfterFailure says what has happened to PostgreSQL, which may be why a step has failed.
-func (r *run) compareAfterFailure(ctx context.Context, failed error) {
+func (w *postgresWatch) compareAfterFailure(ctx context.Context, v view.View, failed error) {
 	hasCompared := errors.As(failed, new(PostgresChangedError))
-	if r.watch == nil || hasCompared || ctx.Err() != nil || len(r.watch.interrupted) == 0 {
+	if hasCompared || ctx.Err() != nil || len(w.interrupted) == 0 {
 		return
 	}
-	_ = r.warnOfChanges(r.postgresChanges(ctx, r.watch.interrupted, false)...) // the next record fails too
+	_ = w.warnOfChanges(w.findChanges(ctx, v, w.interrupted, false)...) // the next record fails too
 }
 
-// postgresChanges compares the leader keys, and the instances on some hosts. It gives a busy Patroni
+// findChanges compares the leader keys, and the instances on some hosts. It gives a busy Patroni
 // time to answer.
-func (r *run) postgresChanges(ctx context.Context, hosts []string, isViewFresh bool) (changes []health.PostgresChange) {
-	for _, was := range r.watch.instances {
+func (w *postgresWatch) findChanges(ctx context.Context, v view.View, hosts []string, isViewFresh bool) (changes []health.PostgresChange) {
+	for _, was := range w.instances {
 		if !slices.Contains(hosts, was.Host) {
 			continue
 		}
 		change := health.PostgresChange{Kind: health.Silent}
 		if isViewFresh {
-			change = r.watch.compare(was, r.view.HostOrZero(was.Host))
+			change = w.compare(was, v.HostOrZero(was.Host))
 		}
 		if change.Kind == health.Silent {
-			change = r.rereadAndCompare(ctx, was)
+			change = w.rereadAndCompare(ctx, was)
 		}
 		if change.Kind != health.Unchanged {
 			changes = append(changes, change)
 		}
 	}
-	return append(changes, r.leaderChanges(ctx)...)
+	return append(changes, w.leaderChanges(ctx, v)...)
 }
 
-func (r *run) rereadAndCompare(ctx context.Context, was health.InstanceState) (change health.PostgresChange) {
-	_ = r.retry(ctx, func() (final bool, err error) { // the last change is the result
-		change = r.watch.compare(was, r.observer.RereadInstances(ctx, r.watch.before, was.Host))
+func (w *postgresWatch) rereadAndCompare(ctx context.Context, was health.InstanceState) (change health.PostgresChange) {
+	_ = w.retry(ctx, func() (final bool, err error) { // the last change is the result
+		change = w.compare(was, w.observer.RereadInstances(ctx, w.before, was.Host))
 		return change.Kind != health.Silent, errors.New(change.Text)
-	}, r.reportRetry)
+	}, w.reportRetry)
 	return change
 }
 
@@ -240,23 +240,23 @@ func (w *postgresWatch) compare(was health.InstanceState, h view.HostView) healt
 	return health.CompareInstance(was, health.InstanceStateOn(w.before, h, was.Config))
 }
 
-func (r *run) leaderChanges(ctx context.Context) (changes []health.PostgresChange) {
-	isSameCluster := r.view.ClusterID() == r.watch.before.ClusterID()
-	if !r.view.Linear || !isSameCluster {
+func (w *postgresWatch) leaderChanges(ctx context.Context, v view.View) (changes []health.PostgresChange) {
+	isSameCluster := v.ClusterID() == w.before.ClusterID()
+	if !v.Linear || !isSameCluster {
 		return nil
 	}
-	prefixes := slices.Sorted(maps.Keys(r.watch.leaders))
-	leaders, err := r.observer.ReadLeaderKeys(ctx, r.view, prefixes)
+	prefixes := slices.Sorted(maps.Keys(w.leaders))
+	leaders, err := w.observer.ReadLeaderKeys(ctx, v, prefixes)
 	if err != nil {
 		return []health.PostgresChange{leaderKeysUnread(err)}
 	}
 	for _, prefix := range prefixes {
-		was, is := r.watch.leaders[prefix], leaders[prefix]
+		was, is := w.leaders[prefix], leaders[prefix]
 		if was != is {
 			text := fmt.Sprintf("the leader in %sleader was %s, and is now %s", prefix, was, cmp.Or(is, "missing"))
 			changes = append(changes, health.PostgresChange{Kind: health.LeaderChanged, Prefix: prefix, Text: text})
 		}
-		r.watch.noteLeader(prefix, is)
+		w.noteLeader(prefix, is)
 	}
 	return changes
 }
@@ -286,15 +286,15 @@ func leaderKeysUnread(err error) health.PostgresChange {
 }
 
 // judgeChanges returns the changes that end the run as an error, and warns of the others.
-func (r *run) judgeChanges(ctx context.Context, changes []health.PostgresChange) error {
+func (w *postgresWatch) judgeChanges(ctx context.Context, changes []health.PostgresChange) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	var serious []string
 	for _, c := range changes {
-		if r.endsRun(c) {
+		if w.endsRun(c) {
 			serious = append(serious, c.Text)
-		} else if err := r.warnOfChanges(c); err != nil {
+		} else if err := w.warnOfChanges(c); err != nil {
 			return err
 		}
 	}
@@ -304,8 +304,7 @@ func (r *run) judgeChanges(ctx context.Context, changes []health.PostgresChange)
 	return nil
 }
 
-func (r *run) endsRun(c health.PostgresChange) bool {
-	w := r.watch
+func (w *postgresWatch) endsRun(c health.PostgresChange) bool {
 	if !w.isRolling || len(w.interrupted) == 0 {
 		return false
 	}
@@ -315,7 +314,7 @@ func (r *run) endsRun(c health.PostgresChange) bool {
 			return i.Config.Prefix == c.Prefix && i.IsPrimary() && slices.Contains(w.announced, i.Host)
 		})
 	case health.Silent, health.Stopped, health.Restarted:
-		_, wasChanged := r.audited.Load(c.Host)
+		_, wasChanged := w.audited.Load(c.Host)
 		wasTouched := wasChanged || slices.Contains(w.interrupted, c.Host)
 		return wasTouched && !slices.Contains(w.announced, c.Host)
 	}
@@ -323,13 +322,13 @@ func (r *run) endsRun(c health.PostgresChange) bool {
 }
 
 // warnOfChanges warns of each change once, and keeps it for the last lines of the run.
-func (r *run) warnOfChanges(changes ...health.PostgresChange) error {
+func (w *postgresWatch) warnOfChanges(changes ...health.PostgresChange) error {
 	for _, c := range changes {
-		if slices.Contains(r.result.postgresChanges, c) {
+		if slices.Contains(w.warned, c) {
 			continue
 		}
-		r.result.postgresChanges = append(r.result.postgresChanges, c)
-		if err := r.warn(c.Text); err != nil {
+		w.warned = append(w.warned, c)
+		if err := w.warn(c.Text); err != nil {
 			return err
 		}
 	}

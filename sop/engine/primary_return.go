@@ -13,17 +13,17 @@ import (
 
 // beginReadingPostgres adds Patroni's keys and the data directories to all later observations, if the plan
 // depends on them: see procedure.FullPlan. It reports whether v has to be observed again for that.
-func (r *run) beginReadingPostgres(ctx context.Context, v view.View) bool {
-	if r.observer.Run().ReadsPostgresData || len(plan.PostgresHosts(v)) == 0 {
+func (w waiter) beginReadingPostgres(ctx context.Context, v view.View) bool {
+	if w.observer.Run().ReadsPostgresData || len(plan.PostgresHosts(v)) == 0 {
 		return false
 	}
 	if v.Linear && recovery.MayNeedPrecaution(v) {
-		v = observe.AddLiveScopes(ctx, r.observer, v, nil)
+		v = observe.AddLiveScopes(ctx, w.observer, v, nil)
 	}
-	if !procedure.NeedsPostgresData(r.procedure, observe.AddPausedScopes(ctx, r.observer, v)) {
+	if !procedure.NeedsPostgresData(w.procedure, observe.AddPausedScopes(ctx, w.observer, v)) {
 		return false
 	}
-	for _, state := range []*observe.RunState{r.observer.Run(), r.Site.Observer().AsLastRun().Run()} {
+	for _, state := range []*observe.RunState{w.observer.Run(), w.Site.Observer().AsLastRun().Run()} {
 		state.ReadsPostgresData = true
 		state.OnlyRepairs = true
 	}

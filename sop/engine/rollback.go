@@ -12,22 +12,36 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// rollBack puts back what a failed change has replaced, and returns the refusal that ends the
+// A rollback puts back what a change has replaced on a member.
+type rollback struct {
+	waiter
+	states  *changeStates
+	clients clientChecker
+	// apply takes some actions on a host through the gate, and applies them.
+	apply func(ctx context.Context, v view.View, name string, acts ...plan.Act) error
+}
+
+// forget ends the change on a host for this run. Its record stays.
+func (r rollback) forget(name string) {
+	r.states.set(name, changeNone)
+	r.clients.accepted.delete(name)
+}
+
+// undo puts back what a failed change has replaced, and returns the refusal that ends the
 // run. Any other error leaves the record, so that the same command finishes the rollback.
-func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
-	r.changes.setState(name, changeNone)
-	if r.observer.Run().Lock.Load() == nil { // see resumeChanges
+func (r rollback) undo(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
+	r.forget(name)
+	if r.observer.Run().Lock.Load() == nil { // see changeTracker.resume
 		locking := plan.Plan{Parting: []string{name}, NoCluster: !v.Linear && isDownForChange(v, name, c)}
-		if err := r.withPlan(locking).takeLock(ctx, v); err != nil {
+		if err := (locker{r.waiter}).take(ctx, locking, v); err != nil {
 			return v, err
 		}
 		defer releaseLock(ctx, r.observer)
-		if now, err := r.changeOn(name); err != nil || !now.Time.Equal(c.Time) {
+		if now, err := changeOn(r.observer, name); err != nil || !now.Time.Equal(c.Time) {
 			return v, cmp.Or(err, errors.New("another run has dealt with the interrupted change; "+
 				"run the same command again"))
 		}
@@ -59,8 +73,8 @@ func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v vi
 
 // undoBeforeRestart puts back what this command has replaced on a member that has not been stopped, and
 // describes the outcome. It returns "" if nothing was replaced.
-func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (string, error) {
-	c, err := r.changeOn(name)
+func (r rollback) undoBeforeRestart(ctx context.Context, name string, v view.View) (string, error) {
+	c, err := changeOn(r.observer, name)
 	if err != nil {
 		return "", err
 	}
@@ -77,11 +91,11 @@ func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (
 	if err != nil || obstacle != "" {
 		return notRolledBack + obstacle, err
 	}
-	if err := r.applyUndo(ctx, v, name, acts...); err != nil {
+	if err := r.apply(ctx, v, name, acts...); err != nil {
 		return "", err
 	}
 	if v, err = r.observeWithBinary(ctx, name); err == nil && guard.UnitLoaded(name)(v) != nil {
-		err = r.applyUndo(ctx, v, name, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
+		err = r.apply(ctx, v, name, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
 	}
 	if err != nil {
 		return "", err
@@ -92,7 +106,7 @@ func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (
 }
 
 // undoOnMember rolls back the change on a member.
-func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
+func (r rollback) undoOnMember(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
 	if c.Commands { // one may still be at work on the member's files
 		if err := r.awaitCommands(ctx, r.observer.LastObservation(), name); err != nil {
 			return none, err
@@ -125,7 +139,7 @@ func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) 
 			return none, err
 		}
 	}
-	if err := r.applyUndo(ctx, v, name, acts...); err != nil {
+	if err := r.apply(ctx, v, name, acts...); err != nil {
 		return none, err
 	}
 	if c.Restarts {
@@ -144,10 +158,10 @@ func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) 
 }
 
 // disableAuth rolls back the enabling of authentication.
-func (r *run) disableAuth(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
+func (r rollback) disableAuth(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
 	v, err := r.observer.Observe(ctx, r.scopeOfHost(name))
 	if err == nil {
-		err = r.applyUndo(ctx, v, name, plan.DisableAuth{})
+		err = r.apply(ctx, v, name, plan.DisableAuth{})
 	}
 	if err == nil {
 		v, err = r.observer.Observe(ctx, r.scopeOfHost(name))
@@ -159,42 +173,6 @@ func (r *run) disableAuth(ctx context.Context, name string, c statedir.Change) (
 }
 
 // observeWithBinary observes a host, including the version of its binary.
-func (r *run) observeWithBinary(ctx context.Context, name string) (view.View, error) {
+func (r rollback) observeWithBinary(ctx context.Context, name string) (view.View, error) {
 	return r.observer.Observe(ctx, fact.Add(r.scopeOfHost(name), fact.Ports))
 }
-
-// applyUndo takes the actions of a rollback through the gate, and applies them. They are not steps of
-// the plan, and have no number.
-func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...plan.Act) error {
-	rollback := r.undoing(acts)
-	rollback.view = v
-	for _, a := range acts {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		s := plan.Step{Host: name, Act: a}
-		if plan.StopsOrRestartsEtcd(v, a) && view.ReportOn(v, name).Answers() {
-			s.Needs = []plan.Safeguard{guard.CanRestart(name)}
-		}
-		rec := journal.Record{Stage: "roll back the change", Title: a.String(), Host: name}
-		if err := rollback.passGate(ctx, r.scopeOfHost(name), numberedStep{s, rec}); err != nil {
-			return err
-		}
-		if _, err := rollback.applyAction(ctx, s, rec, rollback.view); err != nil {
-			return ExplainedError{err}
-		}
-		if err := r.record(journal.RecordWithState(rec, journal.Done, "", 0)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// undoing returns a copy of the run that applies the actions of a rollback.
-func (r *run) undoing(acts []plan.Act) *run {
-	other := *r
-	other.undo = acts
-	return &other
-}
-
-func (r *run) isRollback() bool { return r.undo != nil }

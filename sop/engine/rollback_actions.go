@@ -15,12 +15,12 @@ import (
 )
 
 // undoActions returns the actions that are left of a rollback, or the reason why there is no way back.
-func (r *run) undoActions(ctx context.Context, v view.View, name string, c statedir.Change) (acts []plan.Act, obstacle string, err error) {
+func (r rollback) undoActions(ctx context.Context, v view.View, name string, c statedir.Change) (acts []plan.Act, obstacle string, err error) {
 	if !replacesAnything(c) && !isLeftStopped(v, name, c) {
 		return nil, "it was made outside of this run, and etcdrill has no earlier version to put back", nil
 	}
 	for _, f := range undoOrder(c.Files) {
-		now, err := r.readFile(ctx, v, name, f.Path)
+		now, err := readFile(ctx, r.observer, v, name, f.Path)
 		switch {
 		case err != nil:
 			return nil, "", err

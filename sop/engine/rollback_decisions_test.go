@@ -21,7 +21,7 @@ func TestRollbackYieldsToAnotherRun(t *testing.T) {
 	c := changeOnC(editsConf, restarts, func(c *statedir.Change) { c.Failure = &statedir.ChangeFailure{} })
 	resume := func(r *stubRun) error {
 		r.observer.Run().Lock.Store(nil)
-		_, err := r.rollBack(t.Context(), C, c, r.view)
+		_, err := r.rollback().undo(t.Context(), C, c, r.view)
 		return err
 	}
 	down := Voters(3).Stop().View()
@@ -44,18 +44,18 @@ func TestUndoBeforeRestart(t *testing.T) {
 		{"the member has started with the change", Voters(3).Edit(newProcess(C)).View(), changeOnC(editsConf), ""},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			outcome, err := newStubRun(t, c.view).recorded(C, c.change).undoBeforeRestart(t.Context(), C, c.view)
+			outcome, err := newStubRun(t, c.view).recorded(C, c.change).rollback().undoBeforeRestart(t.Context(), C, c.view)
 			require.NoError(t, err)
 			require.Equal(t, c.want, outcome)
 		})
 	}
 	t.Run("the record is damaged", func(t *testing.T) {
-		_, err := newStubRun(t, Voters(3).View()).withDamagedRecord().undoBeforeRestart(t.Context(), C, Voters(3).View())
+		_, err := newStubRun(t, Voters(3).View()).withDamagedRecord().rollback().undoBeforeRestart(t.Context(), C, Voters(3).View())
 		require.ErrorContains(t, err, damagedRecord)
 	})
 	t.Run("our file cannot be read", func(t *testing.T) {
 		r := newStubRun(t, Voters(3).Edit(Unreadable(C, config.ConfPath)).View()).recorded(C, changeOnC(editsConf))
-		_, err := r.undoBeforeRestart(t.Context(), C, r.view)
+		_, err := r.rollback().undoBeforeRestart(t.Context(), C, r.view)
 		require.ErrorContains(t, err, "cannot be read")
 		require.NotEmpty(t, r.recordOf(C).Files)
 	})
@@ -130,7 +130,7 @@ func TestUndoWALLink(t *testing.T) {
 func TestRollbackKeepsTheQuorum(t *testing.T) {
 	prepare := func(v view.View) (*stubRun, error) {
 		r := newStubRun(t, v)
-		_, err := r.prepareRestart(t.Context(), C, changeOnC(), v)
+		_, err := r.rollback().prepareRestart(t.Context(), C, changeOnC(), v)
 		return r, err
 	}
 	_, err := prepare(Voters(3).View())
@@ -175,7 +175,7 @@ func TestUndoActions(t *testing.T) {
 		t.Run(c.situation, func(t *testing.T) {
 			r := newStubRun(t, c.view)
 			r.hosts[C].lookErr = errStub // none of these needs a trial start
-			acts, obstacle, err := r.undoActions(t.Context(), c.view, C, c.change)
+			acts, obstacle, err := r.rollback().undoActions(t.Context(), c.view, C, c.change)
 			require.NoError(t, err)
 			require.Equal(t, c.acts, acts)
 			require.Contains(t, obstacle, c.obstacle)
@@ -185,7 +185,7 @@ func TestUndoActions(t *testing.T) {
 	t.Run("a minor release whose trial start fails", func(t *testing.T) {
 		r := newStubRun(t, Voters(3).Stop().View())
 		r.hosts[C].lookErr = errStub
-		_, _, err := r.undoActions(t.Context(), r.view, C, changeOnC(upgradesFrom("3.6.16")))
+		_, _, err := r.rollback().undoActions(t.Context(), r.view, C, changeOnC(upgradesFrom("3.6.16")))
 		require.ErrorIs(t, err, errStub)
 	})
 }
@@ -217,7 +217,7 @@ func TestFilesAfterUndo(t *testing.T) {
 
 func TestPendingElsewhere(t *testing.T) {
 	namesC := func(v view.View) bool {
-		return strings.Contains(newStubRun(t, v).recorded(C, changeOnC(editsConf)).pendingElsewhere(v, B), C)
+		return strings.Contains(newStubRun(t, v).recorded(C, changeOnC(editsConf)).rollback().pendingElsewhere(v, B), C)
 	}
 	row := Rows(t, namesC)
 	row("its files wait for a restart", Voters(3), true)
@@ -258,13 +258,13 @@ func TestWhichActionsHaveATrialStart(t *testing.T) {
 }
 
 func TestWhichVersionsAreTriedOnTheData(t *testing.T) {
-	row := Rows(t, func(v view.View) bool { return newStubRun(t, v).needsTrialWithData(v, C, EtcdVersion) })
+	row := Rows(t, func(v view.View) bool { return newStubRun(t, v).trials().needsTrialWithData(v, C, EtcdVersion) })
 	row("the next minor version", Voters(3).Release("3.6.16"), true)
 	row("a patch release", Voters(3).Release("3.7.2"), false)
 	row("a learner", Voters(3).Release("3.6.16").Learner(C), false)
 	tried := newStubRun(t, Voters(3).Release("3.6.16").View())
-	tried.changes.setDataTriedWith(C, EtcdVersion)
-	require.False(t, tried.needsTrialWithData(tried.view, C, EtcdVersion), "once is enough")
+	tried.triedData.set(C, EtcdVersion)
+	require.False(t, tried.trials().needsTrialWithData(tried.view, C, EtcdVersion), "once is enough")
 
 	row = Rows(t, func(v view.View) bool { return isOtherVersion(v, C, EtcdVersion) })
 	row("it runs an older version", Voters(3).Release("3.6.16"), true)

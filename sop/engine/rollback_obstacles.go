@@ -23,7 +23,7 @@ type undo struct {
 }
 
 // whyRulesForbid returns the first objection of the planRules to a rollback, or "".
-func (r *run) whyRulesForbid(ctx context.Context, v view.View, u undo) (string, error) {
+func (r rollback) whyRulesForbid(ctx context.Context, v view.View, u undo) (string, error) {
 	for _, rule := range planRules() {
 		if rule.inRollback == nil {
 			continue
@@ -36,8 +36,8 @@ func (r *run) whyRulesForbid(ctx context.Context, v view.View, u undo) (string, 
 }
 
 // whyCertsStay returns why the rule for certificates would refuse one of the writes of a rollback, or "".
-func (r *run) whyCertsStay(ctx context.Context, v view.View, u undo) (string, error) {
-	rule := r.undoing(u.acts).newCertRule()
+func (r rollback) whyCertsStay(ctx context.Context, v view.View, u undo) (string, error) {
+	rule := r.newCertRule(plan.RestoresCerts, u.acts)
 	for _, a := range u.acts {
 		on, _ := a.(plan.On)
 		_, err := rule.admit(ctx, v, u.host, on.Act)
@@ -53,7 +53,7 @@ func (r *run) whyCertsStay(ctx context.Context, v view.View, u undo) (string, er
 
 // whyUnsafeToStart applies the safeguards of a start to the files that a rollback would put back.
 // The change may have removed force-new-cluster from them, or raised the quota.
-func (r *run) whyUnsafeToStart(_ context.Context, v view.View, u undo) (string, error) {
+func (r rollback) whyUnsafeToStart(_ context.Context, v view.View, u undo) (string, error) {
 	if !u.change.Restarts {
 		return "", nil
 	}
@@ -71,7 +71,7 @@ func (r *run) whyUnsafeToStart(_ context.Context, v view.View, u undo) (string, 
 }
 
 // whyWritesWouldBeLost refuses a start from a directory that the member has left since.
-func (r *run) whyWritesWouldBeLost(_ context.Context, v view.View, u undo) (string, error) {
+func (r rollback) whyWritesWouldBeLost(_ context.Context, v view.View, u undo) (string, error) {
 	earlier, _ := filesAfterUndo(v, u.host, u.change).Resolve() // whyUnsafeToStart reports the error
 	why := view.NewerDataElsewhere(v, u.host, earlier.Values)
 	if !u.change.Restarts || why == "" {
@@ -82,7 +82,7 @@ func (r *run) whyWritesWouldBeLost(_ context.Context, v view.View, u undo) (stri
 
 // whyOldBinaryFails returns why the binary that a change has replaced would not start, or "". If no member
 // answers, the cluster version is unknown, and that binary must start on a copy of the member's data.
-func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c statedir.Change) (string, error) {
+func (r rollback) whyOldBinaryFails(ctx context.Context, v view.View, name string, c statedir.Change) (string, error) {
 	minor := view.MinorVersion(c.Version)
 	if outgrows(v, c) && version.Etcd(c.Version).Lacks(version.CanDowngrade) {
 		return "the cluster has moved on from etcd " + minor + ", and there is no way back to it", nil

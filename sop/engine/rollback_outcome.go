@@ -45,8 +45,8 @@ func replacedParts(c statedir.Change) (parts []string) {
 }
 
 // withClientOutcome probes the clients after a rollback, and adds the result to its description.
-func (r *run) withClientOutcome(ctx context.Context, name string, c statedir.Change, v view.View, outcome string) (undoOutcome, error) {
-	_, lockout, err := r.checkClients(ctx, name, c.Clients, v)
+func (r rollback) withClientOutcome(ctx context.Context, name string, c statedir.Change, v view.View, outcome string) (undoOutcome, error) {
+	_, lockout, err := r.clients.checkAfter(ctx, name, c.Clients, v)
 	if lockout != nil {
 		outcome += ". Even so, " + lockout.Found
 	}
@@ -54,7 +54,7 @@ func (r *run) withClientOutcome(ctx context.Context, name string, c statedir.Cha
 }
 
 // pendingElsewhere names the other members that have changed files and were not restarted yet.
-func (r *run) pendingElsewhere(v view.View, name string) string {
+func (r rollback) pendingElsewhere(v view.View, name string) string {
 	all, _ := r.observer.StateDir().Changes() // it has just been read and written
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(h string) bool {
 		return h == name || pendingPart(all[h], v, h) == nil

@@ -14,11 +14,11 @@ import (
 
 // stopWritingToCopy stops a member that has failed in a new data directory, if it may go back to the
 // old one. It must not write to the new one after the two were compared.
-func (r *run) stopWritingToCopy(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
+func (r rollback) stopWritingToCopy(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	if !mayLeaveCopy(v, name, c) {
 		return v, nil
 	}
-	if err := r.applyUndo(ctx, v, name, step.StopUnit(v, name).Act); err != nil {
+	if err := r.apply(ctx, v, name, step.StopUnit(v, name).Act); err != nil {
 		return v, err
 	}
 	if v, err := r.awaitMember(ctx, name, guard.UnitStopped(name), plan.Starting, v); err != nil {
@@ -42,15 +42,15 @@ func mayLeaveCopy(v view.View, name string, c statedir.Change) bool {
 
 // prepareRestart checks that the cluster can do without a member that serves, and transfers the
 // leadership away from it. It comes before the first action, so that a refusal undoes nothing.
-func (r *run) prepareRestart(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
+func (r rollback) prepareRestart(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	if !isServing(v, c.Member) {
 		return v, nil
 	}
-	v, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{guard.CanRestart(name), guard.VotersKeepUp(name)}, v, name)
+	v, err := r.checkerFor(plan.Plan{}).check(ctx, []plan.Safeguard{guard.CanRestart(name), guard.VotersKeepUp(name)}, v, name)
 	if err != nil || guard.NotLeader(c.Member).Holds(v) == nil {
 		return v, err
 	}
-	if err := r.applyUndo(ctx, v, name, plan.MoveLeader{From: name}); err != nil {
+	if err := r.apply(ctx, v, name, plan.MoveLeader{From: name}); err != nil {
 		return v, err
 	}
 	return r.awaitMember(ctx, name, guard.LeaderElsewhere(name), plan.Electing, v)
@@ -58,7 +58,7 @@ func (r *run) prepareRestart(ctx context.Context, name string, c statedir.Change
 
 // restartAfterUndo restarts a member whose files were put back, and sets c.Process to the process
 // that it stops.
-func (r *run) restartAfterUndo(ctx context.Context, name string, c *statedir.Change) (view.View, error) {
+func (r rollback) restartAfterUndo(ctx context.Context, name string, c *statedir.Change) (view.View, error) {
 	v, err := r.observer.Observe(ctx, r.scopeOfHost(name))
 	if err != nil {
 		return v, err
@@ -75,5 +75,5 @@ func (r *run) restartAfterUndo(ctx context.Context, name string, c *statedir.Cha
 	if v.HostOrZero(name).Facts.Units[unit].PID != 0 {
 		c.Process = processOn(v, name)
 	}
-	return v, r.applyUndo(ctx, v, name, append(acts, restart)...)
+	return v, r.apply(ctx, v, name, append(acts, restart)...)
 }

@@ -115,7 +115,7 @@ func (r *stubRun) recorded(name string, c statedir.Change) *stubRun {
 }
 
 func (r *stubRun) recordOf(name string) statedir.Change {
-	c, err := r.changeOn(name)
+	c, err := changeOn(r.observer, name)
 	require.NoError(r.t, err)
 	return c
 }

@@ -119,7 +119,7 @@ func TestWhichEarlierSettingsARollbackStartsWith(t *testing.T) {
 			c := changeOnC(slices.Concat([]func(*statedir.Change){restarts}, edits)...)
 			c.Files = []statedir.ReplacedFile{{Path: config.ConfPath, Old: TextFile(earlier)}}
 			r := newStubRun(t, now.View())
-			obstacle, err := r.whyRulesForbid(t.Context(), r.view, undo{host: C, change: c})
+			obstacle, err := r.rollback().whyRulesForbid(t.Context(), r.view, undo{host: C, change: c})
 			require.NoError(t, err)
 			require.Contains(t, obstacle, want)
 			require.Equal(t, want == "", obstacle == "", obstacle)
@@ -137,10 +137,10 @@ func TestWhichEarlierSettingsARollbackStartsWith(t *testing.T) {
 
 func TestTrialStartClaimsOnlyTheRollbacksThatItSees(t *testing.T) {
 	r := newStubRun(t, Voters(3).View()).withDamagedRecord()
-	require.Contains(t, r.tryOtherChanges(t.Context(), r.view, []string{C}), "The files on "+C+" may still be changed")
+	require.Contains(t, r.trials().tryOtherChanges(t.Context(), r.view, []string{C}), "The files on "+C+" may still be changed")
 	r = newStubRun(t, Voters(3).View())
-	require.Empty(t, r.tryOtherChanges(t.Context(), r.view, []string{C}), "nothing was replaced there")
-	require.Empty(t, r.recorded(C, changeOnC(editsConf)).tryOtherChanges(t.Context(), r.view, []string{C}), "the change stays")
+	require.Empty(t, r.trials().tryOtherChanges(t.Context(), r.view, []string{C}), "nothing was replaced there")
+	require.Empty(t, r.recorded(C, changeOnC(editsConf)).trials().tryOtherChanges(t.Context(), r.view, []string{C}), "the change stays")
 }
 
 func TestWhichPlansCheckTheLock(t *testing.T) {
@@ -192,14 +192,14 @@ func TestLockOfARollbackWhileEtcdIsSilent(t *testing.T) {
 
 	r := newStubRun(t, Voters(3).Stop(C).View())
 	r.observer.Run().Lock.Store(nil)
-	require.ErrorIs(t, r.checkLockOrClaim(t.Context(), C), observe.ErrLockLost)
+	require.ErrorIs(t, r.locker().checkOrClaim(t.Context(), r.view, C), observe.ErrLockLost)
 }
 
 func TestWhichStopsAreUndone(t *testing.T) {
 	row := func(situation string, site *Site, state changeState, want bool) {
 		r := newStubRun(t, site.View()).recorded(C, changeOnC(restarts)).withoutObservations()
-		r.changes.setState(C, state)
-		_, err := r.undoOwnStops(t.Context(), r.view, errStub) // a rollback fails at its first observation
+		r.states.set(C, state)
+		_, err := r.changes().undoOwnStops(t.Context(), r.view, errStub) // a rollback fails at its first observation
 		require.Equal(t, want, err != nil, situation)
 	}
 	row("it is stopped", Voters(3).Stop(C), changeRecorded, true)
@@ -216,7 +216,7 @@ func TestWhichStopsAreUndone(t *testing.T) {
 func TestWhichRefusedRerunsUndoAStop(t *testing.T) {
 	undoes := func(site *Site, failed error) bool {
 		r := newStubRun(t, site.View()).recorded(C, changeOnC(restarts)).withoutObservations()
-		r.changes.setState(C, changeRecorded)
+		r.states.set(C, changeRecorded)
 		return strings.Contains(r.failBeforeSteps(t.Context(), failed).Error(), "rollback")
 	}
 	refusal := &plan.Refusal{Found: "no quorum"}
@@ -228,8 +228,8 @@ func TestWhichRefusedRerunsUndoAStop(t *testing.T) {
 func TestInterruptedRunNamesItsCommand(t *testing.T) {
 	names := func(edits ...func(*statedir.Change)) bool {
 		r := newStubRun(t, Voters(3).Stop(C).View()).recorded(C, changeOnC(edits...))
-		r.changes.setState(C, changeRecorded)
-		_, err := r.rollBackFailedMembers(canceled(), r.view, errStub)
+		r.states.set(C, changeRecorded)
+		_, err := r.changes().rollBackFailedMembers(canceled(), r.view, errStub)
 		require.ErrorIs(t, err, errStub)
 		return strings.Contains(err.Error(), "etcd on "+C+" stays stopped, and a command may still run")
 	}

@@ -15,26 +15,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A run takes one procedure through its phases.
-//
-// The phases and the steps work on the run's view. Waits, checks and rollbacks take a View and
-// return the newer one, because their caller decides whether the run goes on with it.
+// delegates.go has the types that it calls.
 type run struct {
-	*Runner
-	observer  *observe.Observer // the Runner's Site, with the state of this run
-	procedure plan.Procedure
-	sequence  Sequence // nil unless the plan is the outline of one
-	plan      plan.Plan
-	view      view.View // the observation that the next decision is based on
-	result    Result
-	watch     *postgresWatch // nil if no PostgreSQL is known, and before the steps
-	undo      []plan.Act     // the actions of a rollback, while they are applied
-	inLane    bool           // other steps run in parallel, and changes are checked after all of them
+	waiter
+	sequence Sequence // nil unless the plan is the outline of one
+	plan     plan.Plan
+	view     view.View // the observation that the next decision is based on
+	result   Result
+	postgres *postgresWatch
+	undo     []plan.Act // the actions of a rollback, while they are applied
+	inLane   bool       // other steps run in parallel, and changes are checked after all of them
 
 	// waitedUntil is when a lane got its turn, if it had to wait. What it has seen before is too old.
 	waitedUntil time.Time
@@ -55,7 +50,8 @@ func (r *Runner) newRun(p plan.Procedure) *run {
 		r.latest.Lock.Store(previous.Lock.Swap(nil))
 	}
 	r.Site.Observer().SetLastRun(r.stateFor(p)) // this copy never gets a lock or an inventory
-	return &run{Runner: r, observer: r.Site.Observer().During(r.latest), procedure: p}
+	w := waiter{recorder{r, p}, r.Site.Observer().During(r.latest)}
+	return &run{waiter: w, postgres: &postgresWatch{waiter: w}}
 }
 
 // stateFor returns what the observations need to know about a run that begins.
@@ -76,7 +72,8 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 
 // do is a run from its beginning to its end.
 func (r *run) do(ctx context.Context) error {
-	if err := r.observe(ctx); err != nil {
+	defer func() { r.result.postgresChanges = r.postgres.warned }()
+	if err := r.observe(ctx, true); err != nil {
 		return err
 	}
 	if err := r.resumeAndPlan(ctx); err != nil {
@@ -98,13 +95,13 @@ func (r *run) do(ctx context.Context) error {
 		if err := r.lock(ctx); err != nil {
 			return r.failBeforeSteps(ctx, err)
 		}
-		defer r.releaseLock(ctx)
+		defer r.locker().releaseAfterRun(ctx)
 		if err := r.replan(ctx); err != nil {
 			return r.failBeforeSteps(ctx, err)
 		}
 	}
 	before := r.view
-	if err := r.watchPostgres(ctx); err != nil {
+	if err := r.postgres.begin(ctx, r.plan, r.view); err != nil {
 		return r.recordFailure(err)
 	}
 	if err := recordAddressChanges(r.observer.StateDir(), r.procedure, r.view); err != nil {
@@ -114,27 +111,29 @@ func (r *run) do(ctx context.Context) error {
 		return r.recordFailure(err)
 	}
 	if err := r.act(ctx); err != nil {
-		r.compareAfterFailure(ctx, err)
+		r.postgres.compareAfterFailure(ctx, r.view, err)
 		return r.planAgainOrFail(ctx, err)
 	}
 	if err := r.verify(ctx, before); err != nil {
-		r.compareAfterFailure(ctx, err)
+		r.postgres.compareAfterFailure(ctx, r.view, err)
 		return fmt.Errorf("all steps are done, but the final check failed: %w", err)
 	}
 	return r.finish(ctx)
 }
 
 // observe reads all that a plan is made from.
-func (r *run) observe(ctx context.Context) (err error) {
-	r.view, err = r.observeFirst(ctx, true)
+func (r *run) observe(ctx context.Context, forReal bool) (err error) {
+	first := planObserver{waiter: r.waiter}
+	r.view, err = first.observe(ctx, forReal)
+	r.portTest = first.portTest
 	r.result.firstView = r.view
 	return err
 }
 
 // resumeAndPlan deals with the last change of an interrupted run, and then makes the plan.
 func (r *run) resumeAndPlan(ctx context.Context) (err error) {
-	r.changes = newChangeTracker()
-	if r.result.View, err = r.resumeChanges(ctx, r.view); err != nil {
+	r.memberChanges = newMemberChanges()
+	if r.result.View, err = r.changes().resume(ctx, r.view); err != nil {
 		return err
 	}
 	if err := r.makePlan(); err != nil {
@@ -157,8 +156,8 @@ func (r *run) makePlan() error {
 		return err
 	}
 	r.plan = withPortTest(r.plan, r.portTest)
-	plan.Warn(&r.plan, r.view, r.unfinishedRollbackWarnings(r.view)...)
-	plan.Warn(&r.plan, r.view, r.noRollbackWarnings(r.plan, r.view)...)
+	plan.Warn(&r.plan, r.view, r.changes().unfinishedRollbackWarnings(r.view)...)
+	plan.Warn(&r.plan, r.view, r.changes().noRollbackWarnings(r.plan, r.view)...)
 	return nil
 }
 
@@ -187,17 +186,6 @@ func (r *run) announce() error {
 	return r.warnOfPlan(SlowDiskWarnings(r.view)...)
 }
 
-// checkReviewed returns ErrPlanChanged if another plan was reviewed.
-func (r *run) checkReviewed() error {
-	if r.Expect == "" || len(r.observer.Run().FailedAttempts) > 0 { // the reviewed plan has announced the alternative
-		return nil
-	}
-	if digest := r.plan.Digest(r.view); digest != r.Expect {
-		return fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, digest)
-	}
-	return nil
-}
-
 // warnOfPlan journals the notes of the plan, and some more.
 func (r *run) warnOfPlan(more ...advice.Note) error {
 	notes := slices.Concat(r.plan.Warnings, plan.WriteNotes(r.view, more...))
@@ -220,47 +208,12 @@ func (r *run) warnOfPlan(more ...advice.Note) error {
 	return nil
 }
 
-// guard checks the safeguards of the plan and of its first change, so that a refusal leaves
-// everything as it was.
-func (r *run) guard(ctx context.Context) error {
-	if err := r.require(ctx, r.plan.Needs, ""); err != nil {
-		return err
-	}
-	if err := r.guardFirstChange(ctx); err != nil {
-		return err
-	}
-	return r.checkNotAfter()
-}
-
-// confirm prepares the diff for the inventory, and asks the user to agree to what will be lost.
-func (r *run) confirm() (err error) {
-	if r.result.Patch, err = r.plan.Patch(r.view); err != nil {
-		return err
-	}
-	if changes := r.plan.Question(); len(changes) > 0 && r.Ask != nil {
-		if err := r.Ask(changes); err != nil {
-			return err
-		}
-	}
-	switch {
-	case r.plan.Consent == nil:
-		return nil
-	case r.Agree == nil:
-		return &plan.Refusal{
-			Safeguard: safeguard.Consent,
-			Found:     "there is no terminal to ask for confirmation",
-			Hint:      advice.Say("give the code that -plan -sudo shows: -confirm=CODE"),
-		}
-	}
-	return r.Agree(*r.plan.Consent)
-}
-
 // lock makes the first writes of a run, once the leader is known to be stable.
 func (r *run) lock(ctx context.Context) error {
 	if err := r.confirmLeader(ctx); err != nil {
 		return err
 	}
-	if err := r.takeLock(ctx, r.view); err != nil {
+	if err := r.locker().take(ctx, r.plan, r.view); err != nil {
 		return err
 	}
 	r.lockedAt = r.observer.Now()
@@ -313,61 +266,37 @@ func stillReachable(v view.View, now view.View) error {
 	return nil
 }
 
-// checkConfirmed returns ErrPlanChanged if the plan loses something else than the user has confirmed.
-func (r *run) checkConfirmed(confirmed plan.Plan) error {
-	for _, name := range plan.ClearanceOf(&r.plan).Confirmed {
-		if !slices.Contains(plan.ClearanceOf(&confirmed).Confirmed, name) {
-			return fmt.Errorf("%w during the wait for confirmation or for the lock: %s",
-				ErrPlanChanged, describeUnknownEtcd(r.view, name))
-		}
-	}
-	needed := r.plan.Consent
-	if needed == nil || (confirmed.Consent != nil && confirmed.Consent.Code == needed.Code) {
-		return nil
-	}
-	return fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s",
-		ErrPlanChanged, needed.Code)
-}
-
-// checkAnswered returns ErrPlanChanged if the plan has other changes than the user was asked about.
-func (r *run) checkAnswered(answered []string) error {
-	if r.Ask == nil || slices.Equal(answered, r.plan.Question()) {
-		return nil
-	}
-	return fmt.Errorf("%w during the wait for the answer or for the lock", ErrPlanChanged)
-}
-
 // act runs the steps, and rolls back a change after which a member does not serve.
 func (r *run) act(ctx context.Context) (err error) {
 	r.digest = r.plan.Digest(r.view)
 	r.observer.Run().SkipsWAL.Store(r.stepsNeedNoWAL())
 	defer r.observer.Run().SkipsWAL.Store(false)
-	if err := r.recordClientsBeforeSteps(); err != nil {
-		return err
-	}
 	defer func() { r.result.View = r.view }()
 	if !r.plan.ReadOnly {
-		if err := r.forgetOutdatedChanges(r.view); err != nil {
+		if err := r.clients().recordBeforeSteps(r.view); err != nil {
+			return err
+		}
+		if err := r.changes().forgetOutdated(r.view); err != nil {
 			return err
 		}
 	}
 	if failed := r.runStages(ctx); failed != nil {
-		r.view, err = r.rollBackFailedMembers(ctx, r.view, failed)
+		r.view, err = r.changes().rollBackFailedMembers(ctx, r.view, failed)
 		return err
 	}
-	r.view, err = r.tryPendingChanges(ctx, r.view)
+	r.view, err = r.trials().tryPendingChanges(ctx, r.view)
 	return err
 }
 
 // finish records what the steps have achieved, and gives the verdict on the clients.
 func (r *run) finish(ctx context.Context) error {
-	if err := r.recordClientsAfterSteps(); err != nil {
-		return err
-	}
 	if !r.plan.ReadOnly {
+		if err := r.clients().recordAfterSteps(r.view); err != nil {
+			return err
+		}
 		r.forgetAbandonedRestore()
 		forgetReturnedHosts(r.view)
-		r.unlockAfterForeignRepair(ctx)
+		r.locker().unlockAfterForeignRepair(ctx, r.plan, r.view)
 	}
 	if failed := r.observer.StateDir().RecordProgress(r.view); failed != nil {
 		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {
@@ -377,7 +306,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.warnOfChangedInventory(ctx); err != nil {
 		return err
 	}
-	if err := r.compareAtEnd(ctx); err != nil {
+	if err := r.postgres.compareAtEnd(ctx, r.view); err != nil {
 		return r.recordFailure(err)
 	}
 	if err := r.giveVerdict(ctx); err != nil {
@@ -392,8 +321,13 @@ func (r *run) finish(ctx context.Context) error {
 
 // giveVerdict judges the clients, and what has become of the rows that a view.KeptKey names.
 func (r *run) giveVerdict(ctx context.Context) error {
-	ofClients := r.judgeClients(ctx)
-	return errors.Join(r.checkAbandonedKeys(ctx), ofClients)
+	verdict := postgresVerdict{waiter: r.waiter, plan: r.plan}
+	var ofClients error
+	r.view, ofClients = verdict.check(ctx, r.view)
+	ofKeys := verdict.checkAbandonedKeys(ctx, r.view)
+	r.result.View = r.view
+	r.result.lostRows = verdict.lostRows
+	return errors.Join(ofKeys, ofClients)
 }
 
 // finishWithoutSteps ends a run whose plan is empty. It does what a killed run may have left undone.
@@ -411,28 +345,15 @@ func (r *run) finishWithoutSteps(ctx context.Context) error {
 	if _, isLocked := r.observer.LocalRun(); !isLocked {
 		r.forgetAbandonedRestore()
 	}
-	if err := r.recordClientsWithoutSteps(); err != nil {
-		return err
+	if !r.plan.ReadOnly {
+		if err := r.clients().recordWithoutSteps(r.view); err != nil {
+			return err
+		}
 	}
 	if err := r.giveVerdict(ctx); err != nil {
 		return r.recordFailure(err)
 	}
 	return r.record(journal.Record{State: journal.Finished, Detail: "nothing to do"})
-}
-
-// guardEmptyPlan checks that an empty plan means that the goal is reached.
-func (r *run) guardEmptyPlan(ctx context.Context) error {
-	if err := r.require(ctx, r.plan.Reached, ""); err != nil {
-		return err
-	}
-	return newMembersAnswer(r.procedure, r.plan, r.view)
-}
-
-// withPlan returns a copy of the run for checks that do not belong to its plan, such as those of a rollback.
-func (r *run) withPlan(pl plan.Plan) *run {
-	other := *r
-	other.setPlan(pl)
-	return &other
 }
 
 func (r *run) setPlan(pl plan.Plan) {

@@ -250,28 +250,3 @@ func (p *partRunner) agree(needed plan.Consent) error {
 	}
 	return p.whole.Agree(needed)
 }
-
-// acquireLock takes the lock, unless the run is a part that has been handed one which serves it. A part that
-// needs the lock in other places, such as on the hosts during an outage, releases it and takes it again.
-func (r *run) acquireLock(ctx context.Context, v view.View, waiting func(string)) error {
-	where, title := lockScopeOf(r.plan, v), r.procedure.String()
-	if r.part != nil {
-		title = r.part.title
-	}
-	if held := r.observer.Run().Lock.Load(); held != nil {
-		isOnlyInCluster := held.Lease != 0 && len(held.LockedHosts) == 0
-		mustBeTakenAgain := r.part.isCleanUp && r.observer.CheckLock(ctx) != nil
-		if isOnlyInCluster && !where.onHosts && !mustBeTakenAgain {
-			return held.KnownLoss()
-		}
-		releaseLock(ctx, r.observer)
-	}
-	return acquireLock(ctx, r.observer, v, title, where, waiting)
-}
-
-// releaseLock releases the lock, unless the next part of a Sequence needs it.
-func (r *run) releaseLock(ctx context.Context) {
-	if r.part == nil {
-		releaseLock(ctx, r.observer)
-	}
-}

@@ -12,23 +12,25 @@ import (
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // withSigningRequests writes the signing requests that a refusal calls for, and names them in its hint. It
 // writes only to files/pki.
-func (r *run) withSigningRequests(ctx context.Context, err error) error {
+func withSigningRequests(ctx context.Context, s *observe.Observer, pl plan.Plan, v view.View, err error) error {
 	refusal, isRefused := errors.AsType[*plan.Refusal](err)
 	if !isRefused || len(refusal.SigningRequests) == 0 {
 		return err
 	}
 	var paths []string
-	for _, request := range r.signingRequests(refusal) {
-		path := r.observer.PKI.CSRPath(request.Name)
+	for _, request := range signingRequests(pl, v, refusal) {
+		path := s.PKI.CSRPath(request.Name)
 		if slices.Contains(paths, path) {
 			continue
 		}
-		if failed := r.writeSigningRequest(ctx, request); failed != nil {
+		if failed := writeSigningRequest(ctx, s, v, request); failed != nil {
 			refusal.Hint = advice.Say(fmt.Sprintf("%s could not be written: %v; correct that, and run the same command again",
 				path, failed))
 			return err
@@ -39,18 +41,18 @@ func (r *run) withSigningRequests(ctx context.Context, err error) error {
 		"with the requested names: %s. "+
 		"Save each certificate, with that of the issuing CA if there is one, as %s, and run the same command again. "+
 		"If the CA's key was in files/pki, restore files/pki/ca/ca.key instead",
-		strings.Join(paths, ", "), r.observer.PKI.CertPath("NAME")))
+		strings.Join(paths, ", "), s.PKI.CertPath("NAME")))
 	return err
 }
 
 // signingRequests includes those that the same safeguard has for other hosts, so that the CA is asked once.
-func (r *run) signingRequests(refusal *plan.Refusal) []plan.SigningRequest {
+func signingRequests(pl plan.Plan, v view.View, refusal *plan.Refusal) []plan.SigningRequest {
 	all := refusal.SigningRequests
-	for _, s := range r.plan.Needs {
+	for _, s := range pl.Needs {
 		if s.Name != refusal.Safeguard {
 			continue
 		}
-		if other, isRefused := errors.AsType[*plan.Refusal](s.Holds(r.view)); isRefused {
+		if other, isRefused := errors.AsType[*plan.Refusal](s.Holds(v)); isRefused {
 			all = slices.Concat(all, other.SigningRequests)
 		}
 	}
@@ -58,13 +60,13 @@ func (r *run) signingRequests(refusal *plan.Refusal) []plan.SigningRequest {
 }
 
 // writeSigningRequest does not store a key that it reads from a host.
-func (r *run) writeSigningRequest(ctx context.Context, request plan.SigningRequest) error {
-	dir := r.observer.PKI
+func writeSigningRequest(ctx context.Context, s *observe.Observer, v view.View, request plan.SigningRequest) error {
+	dir := s.PKI
 	if request.KeyHost == "" {
-		_, err := dir.RequestLike(r.observer.Random, request.Name, request.Template)
+		_, err := dir.RequestLike(s.Random, request.Name, request.Template)
 		return err
 	}
-	file, err := readTLSFile(ctx, r.observer, r.view, request.KeyHost, request.KeyFile)
+	file, err := readTLSFile(ctx, s, v, request.KeyHost, request.KeyFile)
 	if err != nil {
 		return err
 	}
@@ -72,7 +74,7 @@ func (r *run) writeSigningRequest(ctx context.Context, request plan.SigningReque
 	if err != nil {
 		return fmt.Errorf("%s on %s: %w", request.KeyFile, request.KeyHost, err)
 	}
-	text, err := certs.Request(r.observer.Random, request.Template, key)
+	text, err := certs.Request(s.Random, request.Template, key)
 	if err != nil {
 		return err
 	}

@@ -139,7 +139,7 @@ func RemoveAbandonedDownloads(dir string) {
 type byteProgressKey struct{}
 
 // withByteProgress makes a download record its progress as part of a step.
-func (r *run) withByteProgress(ctx context.Context, rec journal.Record) context.Context {
+func (r recorder) withByteProgress(ctx context.Context, rec journal.Record) context.Context {
 	return context.WithValue(ctx, byteProgressKey{}, func(done, total int64) {
 		text := textfmt.Bytes(done)
 		if total > 0 {

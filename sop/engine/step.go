@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
@@ -171,3 +172,33 @@ func (r *run) awaitEffect(ctx context.Context, s numberedStep, scope view.Scope,
 func undecidedError(s numberedStep, failure, unseen error) error {
 	return fmt.Errorf("%s: %w (%w), and %w", s.Title, ExplainedError{failure}, ErrUndecided, unseen)
 }
+
+// applyUndo takes the actions of a rollback through the gate, and applies them. They are not steps of
+// the plan, and have no number.
+func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...plan.Act) error {
+	undoing := *r
+	undoing.undo = acts
+	undoing.view = v
+	for _, a := range acts {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		s := plan.Step{Host: name, Act: a}
+		if plan.StopsOrRestartsEtcd(v, a) && view.ReportOn(v, name).Answers() {
+			s.Needs = []plan.Safeguard{guard.CanRestart(name)}
+		}
+		rec := journal.Record{Stage: "roll back the change", Title: a.String(), Host: name}
+		if err := undoing.passGate(ctx, r.scopeOfHost(name), numberedStep{s, rec}); err != nil {
+			return err
+		}
+		if _, err := undoing.applyAction(ctx, s, rec, undoing.view); err != nil {
+			return ExplainedError{err}
+		}
+		if err := r.record(journal.RecordWithState(rec, journal.Done, "", 0)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) isRollback() bool { return r.undo != nil }

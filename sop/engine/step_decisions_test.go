@@ -134,7 +134,7 @@ func (awaitingProcedure) Traits() plan.ProcedureTraits {
 func TestNoWaitAfterAFailedObservation(t *testing.T) {
 	r := newStubRun(t, Voters(3).View()).withoutObservations()
 	r.procedure = awaitingProcedure{}
-	require.ErrorIs(t, r.observe(t.Context()), view.ErrInventory)
+	require.ErrorIs(t, r.observe(t.Context(), true), view.ErrInventory)
 }
 
 func TestAffectedVoter(t *testing.T) {

@@ -39,7 +39,7 @@ func (r *run) scopesOf(s plan.Step) stepScopes {
 func (r *run) actionScope(s plan.Step, own view.Scope) view.Scope {
 	traits := plan.TraitsOfAction(s.Act)
 	scope := r.scope(
-		r.about(s.Host),
+		about(r.plan, s.Host),
 		fact.OtherHosts(own.Also...),
 		fact.If(traits.FilesOnly || waitsInLane(s), fact.MembersAsBefore),
 		fact.If(traits.InstallsPrograms, fact.Ports),
@@ -92,7 +92,7 @@ func (r *run) confirmMembers(ctx context.Context, scope view.Scope, isRetry bool
 // observeAhead observes a host once for some steps that seem to be done and the step after them,
 // which would otherwise each observe it.
 func (r *run) observeAhead(ctx context.Context, all []numberedStep) error {
-	scope := r.scope(r.about(all[0].Host))
+	scope := r.scope(about(r.plan, all[0].Host))
 	savesObservations := seemsDone(all[0].Step, r.view) && nextHasSafeguards(all, scope.Host, r.view)
 	if !savesObservations || r.isFresh(scope, true) {
 		return nil
@@ -144,4 +144,22 @@ func needsOnlyBasicView(s plan.Step) bool {
 	reads := fact.Scope(plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
 	readsOthers := len(s.OtherHosts()) > 0 || plan.TraitsOfAction(s.Act).ChangesMembership
 	return !fact.IsCostly(reads) && !readsOthers && s.Rest == 0
+}
+
+// look replaces the run's view by a new observation.
+func (r *run) look(ctx context.Context, scope view.Scope) error {
+	fresh, err := r.observer.Observe(ctx, scope)
+	if err == nil {
+		r.view = fresh
+	}
+	return err
+}
+
+// refresh is look, but keeps the members' costly answers that the scope does not ask for again.
+func (r *run) refresh(ctx context.Context, scope view.Scope) error {
+	fresh, err := r.observer.Observe(ctx, scope)
+	if err == nil {
+		r.view = view.WithCostlyFields(fresh, r.view)
+	}
+	return err
 }

@@ -22,7 +22,7 @@ func (r *run) runStages(ctx context.Context) error {
 	for _, stage := range numberSteps(r.plan) {
 		for len(stage) > 0 {
 			n := groupSize(stage)
-			if err := r.completeLock(ctx); err != nil {
+			if err := r.locker().complete(ctx, r.view); err != nil {
 				return err
 			}
 			if err := r.runGroup(ctx, stage[:n]); err != nil {
@@ -49,13 +49,6 @@ func numberSteps(pl plan.Plan) [][]numberedStep {
 		}
 	}
 	return stages
-}
-
-// completeLock takes the lock in the cluster, if an alarm or an election has prevented that so far.
-func (r *run) completeLock(ctx context.Context) error {
-	return lockRefusal(acquirePendingLock(ctx, r.observer, r.view, func(why string) {
-		_ = r.record(journal.Record{State: journal.Waiting, Detail: why}) // the next record fails too
-	}))
 }
 
 // runInOrder runs steps in order, singly or in batches.
@@ -105,4 +98,26 @@ func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 		return n, r.runBatch(ctx, all[:n], nextHasSafeguards(all[n:], s.Host, r.view))
 	}
 	return 1, r.runStep(ctx, s)
+}
+
+// checkChangesBefore checks the changes that the next step leaves. Those of lanes are checked after all of them.
+func (r *run) checkChangesBefore(ctx context.Context, next plan.Step) (err error) {
+	if !r.inLane {
+		r.view, err = r.changes().checkBefore(ctx, next, r.view)
+	}
+	return err
+}
+
+// finishChanges checks every change that has taken effect. Afterwards, none can be rolled back.
+func (r *run) finishChanges(ctx context.Context) (err error) {
+	r.view, err = r.changes().finishAll(ctx, r.view)
+	return err
+}
+
+// compareBetweenMembers checks PostgreSQL before the work on another member. Lanes are compared after all of them.
+func (r *run) compareBetweenMembers(ctx context.Context, next []numberedStep) error {
+	if r.inLane {
+		return nil
+	}
+	return r.postgres.compareBetweenMembers(ctx, r.view, next)
 }

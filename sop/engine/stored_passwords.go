@@ -29,18 +29,18 @@ const (
 )
 
 // passwordsMatch returns a failing safeguard if a client would log in as an existing user with another password.
-func (r *run) passwordsMatch(ctx context.Context, v view.View) []plan.Safeguard {
-	if !plan.TraitsOf(r.procedure).EnablesAuth {
+func (cc clientChecker) passwordsMatch(ctx context.Context, v view.View) []plan.Safeguard {
+	if !plan.TraitsOf(cc.procedure).EnablesAuth {
 		return nil
 	}
 	logins := untestedLogins(v)
 	if len(logins) == 0 {
 		return nil
 	}
-	users, err := r.readStoredUsers(ctx, v)
+	users, err := cc.readStoredUsers(ctx, v)
 	if err != nil {
 		const untested = "the passwords of existing users are only tested once authentication is enabled: "
-		_ = r.warn(untested + err.Error()) // if the journal fails, so does the next record
+		_ = cc.warn(untested + err.Error()) // if the journal fails, so does the next record
 		return nil
 	}
 	var refusals plan.RefusalList
@@ -95,22 +95,22 @@ func refuseOtherPassword(v view.View, c plan.ClientCredentials, user string) *pl
 }
 
 // readStoredUsers reads the users from a snapshot. Its file has no name, so a killed run leaves nothing behind.
-func (r *run) readStoredUsers(ctx context.Context, v view.View) (datadir.Users, error) {
-	from, err := pickSnapshotSource(ctx, r.observer, plan.SaveSnapshot{}, v)
+func (cc clientChecker) readStoredUsers(ctx context.Context, v view.View) (datadir.Users, error) {
+	from, err := pickSnapshotSource(ctx, cc.observer, plan.SaveSnapshot{}, v)
 	if err != nil {
 		return nil, err
 	}
 	if from.DBSize > maxSizeForPasswords {
 		return nil, errors.New("the database is larger than " + textfmt.Bytes(maxSizeForPasswords))
 	}
-	file, err := r.observer.ScratchFile(from.DBSize)
+	file, err := cc.observer.ScratchFile(from.DBSize)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
 	ctx, stop := context.WithTimeout(ctx, timeoutForPasswords)
 	defer stop()
-	member, err := r.observer.MemberConn(ctx, from.Endpoint)
+	member, err := cc.observer.MemberConn(ctx, from.Endpoint)
 	if err != nil {
 		return nil, err
 	}

@@ -133,14 +133,14 @@ func withStrictCertWarning(pl plan.Plan, v view.View) plan.Plan {
 
 // patronisAcceptCerts returns a failing safeguard if a Patroni would reject a certificate of the plan. A Patroni
 // that cannot be asked counts too, unless the cluster serves nobody yet.
-func (r *run) patronisAcceptCerts(ctx context.Context, v view.View) []plan.Safeguard {
-	flawed := flawedCerts(r.plan, v)
+func (cc clientChecker) patronisAcceptCerts(ctx context.Context, pl plan.Plan, v view.View) []plan.Safeguard {
+	flawed := flawedCerts(pl, v)
 	if len(flawed) == 0 {
 		return nil
 	}
 	hosts, instances := patronisWithTLS(v)
 	var refusals plan.RefusalList
-	for i, strictness := range r.observer.ReadTLSStrictness(ctx, v, hosts, instances) {
+	for i, strictness := range cc.observer.ReadTLSStrictness(ctx, v, hosts, instances) {
 		verdict := "Patroni on " + hosts[i] + " would reject it"
 		switch {
 		case strictness == observe.TLSStrict:

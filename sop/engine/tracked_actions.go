@@ -19,7 +19,7 @@ func (r *run) executeTracked(ctx context.Context, s plan.Step, v view.View) (ans
 			return "", func() error { return err }
 		}
 	}
-	answer, err := execute(ctx, r.observer, r.newCertRule(), s.Act, v)
+	answer, err := execute(ctx, r.observer, r.certRule(), s.Act, v)
 	if err == nil && tracker.Succeed != nil {
 		if !tracker.IsUrgent {
 			return answer, tracker.Succeed

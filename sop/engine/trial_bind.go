@@ -12,16 +12,16 @@ import (
 
 // tryBindsBefore has etcd bind its addresses on every host that is yet to join, before a learner is added.
 // It cannot come earlier, because the run may have installed that etcd.
-func (r *run) tryBindsBefore(ctx context.Context, a plan.Act) error {
+func (ts trialStarter) tryBindsBefore(ctx context.Context, v view.View, a plan.Act) error {
 	if _, adds := a.(plan.AddLearner); !adds {
 		return nil
 	}
-	for _, s := range r.plan.Steps() {
+	for _, s := range ts.plan.Steps() {
 		add, adds := s.Act.(plan.AddLearner)
-		if !adds || !isReadyToJoin(r.view, add.Host) {
+		if !adds || !isReadyToJoin(v, add.Host) {
 			continue
 		}
-		if err := r.tryBind(ctx, add.Host); err != nil {
+		if err := ts.tryBind(ctx, v, add.Host); err != nil {
 			return err
 		}
 	}
@@ -33,8 +33,8 @@ func isReadyToJoin(v view.View, name string) bool {
 	return !listed && v.HostOrZero(name).Facts.Etcd.Version != ""
 }
 
-func (r *run) tryBind(ctx context.Context, name string) error {
-	tried, err := r.observer.RunTrial(ctx, r.view, name, guard.BindTrial(r.view, name))
+func (ts trialStarter) tryBind(ctx context.Context, v view.View, name string) error {
+	tried, err := ts.observer.RunTrial(ctx, v, name, guard.BindTrial(v, name))
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -44,11 +44,11 @@ func (r *run) tryBind(ctx context.Context, name string) error {
 	result := guard.BindResult(tried)
 	if result.Unchecked != "" {
 		detail := "it is not known whether etcd can bind its addresses on " + name + ": " + result.Unchecked
-		return r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
+		return ts.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
 	}
 	if result.Found == "" {
 		return nil
 	}
-	_, err = r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{guard.FailedBind(name, result)}, r.view, name)
+	_, err = ts.checkerFor(plan.Plan{}).check(ctx, []plan.Safeguard{guard.FailedBind(name, result)}, v, name)
 	return err
 }

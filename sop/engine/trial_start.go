@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -22,6 +21,15 @@ import (
 // A running member is stopped only if it starts again in a trial. The trial comes before the stop,
 // before its binary is swapped, and at the end of a run that has changed its files without a restart.
 // If it fails, what the run has replaced is put back, and the member has never stopped.
+
+// A trialStarter makes the trial starts that the actions of a plan need.
+type trialStarter struct {
+	waiter
+	plan      plan.Plan
+	states    *changeStates
+	triedData *hostMap[string] // the version of etcd that was tried on a copy of a host's data
+	rollback  rollback
+}
 
 // startAfter returns the start of etcd that follows an action, or false if there is none to try.
 func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool) {
@@ -65,68 +73,64 @@ func presentStart(v view.View, name string) observe.NextStart {
 	return observe.NextStart{Files: v.SettingsReaderOn(name), Program: v.LayoutOn(name).Binary}
 }
 
-// tryStartBefore makes the trial start that an action needs. A trial takes time, so it then queries the
-// members again.
-func (r *run) tryStartBefore(ctx context.Context, a plan.Act) error {
-	next, needed := startAfter(r.plan, r.view, a)
+// tryBefore makes the trial start that an action needs.
+func (ts trialStarter) tryBefore(ctx context.Context, v view.View, a plan.Act) (tried bool, _ error) {
+	next, needed := startAfter(ts.plan, v, a)
 	if !needed {
-		return nil
+		return false, nil
 	}
-	if tried, err := r.tryStart(ctx, r.view, next); err != nil || !tried {
-		return err
-	}
-	return r.refresh(ctx, r.scope(fact.Subjects(r.plan.Subjects)))
+	return ts.try(ctx, v, next)
 }
 
 // tryPendingChanges tries the changes that this run leaves for a later start.
-func (r *run) tryPendingChanges(ctx context.Context, v view.View) (_ view.View, err error) {
-	for _, name := range r.changes.pending() {
-		if v, err = r.observer.Observe(ctx, r.scopeOfHost(name)); err != nil {
+func (ts trialStarter) tryPendingChanges(ctx context.Context, v view.View) (_ view.View, err error) {
+	for _, name := range ts.states.pending() {
+		if v, err = ts.observer.Observe(ctx, ts.scopeOfHost(name)); err != nil {
 			return v, err
 		}
-		if _, err := r.tryStart(ctx, v, presentStart(v, name)); err != nil {
+		if _, err := ts.try(ctx, v, presentStart(v, name)); err != nil {
 			return v, err
 		}
 	}
 	return v, nil
 }
 
-// tryStart makes a trial start for a running member, unless that has started with the same files.
-func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart) (tried bool, err error) {
+// try makes a trial start for a running member, unless that has started with the same files.
+func (ts trialStarter) try(ctx context.Context, v view.View, next observe.NextStart) (tried bool, err error) {
 	name := next.Files.Host
 	unit := v.HostOrZero(name).Facts.Units[v.UnitName(name)]
 	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
 		return false, nil
 	}
 	var result guard.TrialResult
-	if result, next.Version, err = r.observer.TryAccessAndVersion(ctx, v, next.Files, next.Program); err != nil {
+	if result, next.Version, err = ts.observer.TryAccessAndVersion(ctx, v, next.Files, next.Program); err != nil {
 		return false, err
 	}
 	isNew := isOtherVersion(v, name, next.Version)
-	hasChanged := isNew || r.changes.state(name) != changeNone || hasNewerFiles(v, name)
+	hasChanged := isNew || ts.states.of(name) != changeNone || hasNewerFiles(v, name)
 	if hasChanged && result.Fault == view.FaultPrerequisite { // a waiver for it does not cover the trial
-		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+		if err := ts.refuse(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
 			return false, err
 		}
 	}
 	if hasChanged {
 		next.Serve = true
-		next.WithData = r.needsTrialWithData(v, name, next.Version)
-		result, err = r.observer.TryStart(ctx, v, next)
+		next.WithData = ts.needsTrialWithData(v, name, next.Version)
+		result, err = ts.observer.TryStart(ctx, v, next)
 	}
 	switch {
 	case err != nil:
 		return false, err
 	case result.Fault != view.NoFault:
-		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+		if err := ts.refuse(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
 			return false, err
 		}
 	case result.Unchecked != "":
 		detail := "it is not known whether etcd " + next.Version + " starts on " + name + ": " + result.Unchecked
-		err = r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
+		err = ts.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
 	}
 	if next.WithData {
-		r.changes.setDataTriedWith(name, next.Version)
+		ts.triedData.set(name, next.Version)
 	}
 	return hasChanged, err
 }
@@ -138,9 +142,10 @@ func isOtherVersion(v view.View, name, version string) bool {
 }
 
 // needsTrialWithData reports whether a new minor version has yet to be tried on a copy of a voter's data.
-func (r *run) needsTrialWithData(v view.View, name, version string) bool {
+func (ts trialStarter) needsTrialWithData(v view.View, name, version string) bool {
 	changesMinor := view.MinorVersion(version) != view.MinorVersion(view.ReportOn(v, name).Version)
-	return isServingVoter(v, name) && changesMinor && r.changes.dataTriedWith(name) != version
+	tried, _ := ts.triedData.get(name)
+	return isServingVoter(v, name) && changesMinor && tried != version
 }
 
 // hasNewerFiles reports whether a file of a member has changed since its process started.
@@ -164,34 +169,34 @@ func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable})
 }
 
-// refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.
-func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.Safeguard, failed guard.TrialResult) error {
+// refuse puts back what the run has replaced on a member and refuses, unless s is waived.
+func (ts trialStarter) refuse(ctx context.Context, v view.View, name string, s plan.Safeguard, failed guard.TrialResult) error {
 	s.Holds = func(view.View) error { return failed.Refusal(name) }
-	_, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{s}, v, name)
+	_, err := ts.checkerFor(plan.Plan{}).check(ctx, []plan.Safeguard{s}, v, name)
 	refusal, refused := errors.AsType[*plan.Refusal](err)
 	if !refused {
 		return err
 	}
-	outcome, undoErr := r.undoBeforeRestart(ctx, name, v)
+	outcome, undoErr := ts.rollback.undoBeforeRestart(ctx, name, v)
 	if undoErr != nil {
 		outcome = "The rollback is not finished, and the same command continues it: " + undoErr.Error()
 	}
 	if outcome != "" {
 		refusal.Found += ". " + outcome
 	}
-	r.changes.setState(name, changeNone)
-	if others := r.changes.pending(); len(others) > 0 { // the run may have given them the same fault
-		refusal.Found += r.tryOtherChanges(ctx, v, others)
+	ts.rollback.forget(name)
+	if others := ts.states.pending(); len(others) > 0 { // the run may have given them the same fault
+		refusal.Found += ts.tryOtherChanges(ctx, v, others)
 	}
-	refusal.Found += r.pendingElsewhere(v, name)
+	refusal.Found += ts.rollback.pendingElsewhere(v, name)
 	return err
 }
 
 // tryOtherChanges tries the pending changes on some hosts, and names those that it has rolled back.
-func (r *run) tryOtherChanges(ctx context.Context, v view.View, hosts []string) string {
-	before, unread := r.observer.StateDir().Changes()
-	_, _ = r.tryPendingChanges(ctx, v) // pendingElsewhere names what it leaves
-	after, err := r.observer.StateDir().Changes()
+func (ts trialStarter) tryOtherChanges(ctx context.Context, v view.View, hosts []string) string {
+	before, unread := ts.observer.StateDir().Changes()
+	_, _ = ts.tryPendingChanges(ctx, v) // pendingElsewhere names what it leaves
+	after, err := ts.observer.StateDir().Changes()
 	if err := cmp.Or(unread, err); err != nil {
 		return fmt.Sprintf(". The files on %s may still be changed: %v", strings.Join(hosts, ", "), err)
 	}

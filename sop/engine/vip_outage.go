@@ -38,20 +38,20 @@ func (r *run) alignStops(ctx context.Context, group []numberedStep) context.Canc
 const vipReactionTime = 4 * time.Second
 
 // lostVIPs returns the VIPs that have gone down with the quorum.
-func (r *run) lostVIPs(ctx context.Context) (changes []health.PostgresChange) {
-	if r.view.Linear {
+func (w *postgresWatch) lostVIPs(ctx context.Context, v view.View) (changes []health.PostgresChange) {
+	if v.Linear {
 		return nil
 	}
-	before := r.watch.before
-	settled := r.observer.Now().Add(vipReactionTime)
+	before := w.before
+	settled := w.observer.Now().Add(vipReactionTime)
 	for _, vip := range step.VIPsThatNeedQuorum(before) {
 		if !before.HasAddress(vip.Host, vip.IP) {
 			continue
 		}
-		if wait.Sleep(ctx, settled.Sub(r.observer.Now())) != nil { // only time shows that a VIP stays
+		if wait.Sleep(ctx, settled.Sub(w.observer.Now())) != nil { // only time shows that a VIP stays
 			return nil
 		}
-		h := r.observer.RereadInstances(ctx, before, vip.Host)
+		h := w.observer.RereadInstances(ctx, before, vip.Host)
 		if h.Reachable() && !slices.Contains(h.Facts.Addrs, vip.IP) {
 			text := fmt.Sprintf("the VIP %s of %s is down until etcd serves again; meanwhile, clients have to connect to %s",
 				vip.IP, vip.Cluster, vip.Host)

@@ -10,19 +10,26 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// A waiter observes for one procedure until a condition holds, and journals what it waits for.
+type waiter struct {
+	recorder
+	observer *observe.Observer // the Runner's Site, with the state of this run
+}
+
 // retry calls try until it succeeds, its error is final, or the Electing timeout has
 // passed. Before the second attempt it calls tell with the error.
-func (r *run) retry(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
-	late := r.observer.Now().Add(r.observer.Deadlines[plan.Electing])
+func (w waiter) retry(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
+	late := w.observer.Now().Add(w.observer.Deadlines[plan.Electing])
 	for told := false; ; told = true {
 		final, why := try()
-		if why == nil || final || !r.observer.Now().Before(late) {
+		if why == nil || final || !w.observer.Now().Before(late) {
 			return why
 		}
 		if !told {
@@ -30,7 +37,7 @@ func (r *run) retry(ctx context.Context, try func() (final bool, err error), tel
 				return err
 			}
 		}
-		if stopped := wait.Sleep(ctx, r.Poll); stopped != nil {
+		if stopped := wait.Sleep(ctx, w.Poll); stopped != nil {
 			return errors.Join(stopped, why)
 		}
 	}
@@ -38,15 +45,15 @@ func (r *run) retry(ctx context.Context, try func() (final bool, err error), tel
 
 // waitUntil polls until a condition holds. On a timeout, the error contains the condition's last
 // error.
-func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
-	began := r.observer.Now()
+func (w waiter) waitUntil(ctx context.Context, rec journal.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
+	began := w.observer.Now()
 	deadline := began.Add(patience)
 	var told string
 	var toldAt time.Time
 	var fallen guard.ExitCounter
 	for {
-		looked := r.observer.Now()
-		fresh, err := r.observer.Observe(ctx, r.pollScope(scope, v))
+		looked := w.observer.Now()
+		fresh, err := w.observer.Observe(ctx, w.pollScope(scope, v))
 		if err != nil {
 			return v, err
 		}
@@ -59,25 +66,25 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 			return v, why
 		}
 		if fallen.ShouldGiveUp(why, looked) {
-			return v, fmt.Errorf("%s: %w", strings.TrimSpace(rec.Title+" "+rec.Host), r.withMemberLog(ctx, v, rec.Host, why))
+			return v, fmt.Errorf("%s: %w", strings.TrimSpace(rec.Title+" "+rec.Host), w.withMemberLog(ctx, v, rec.Host, why))
 		}
 		last := deadline
-		if h, ok := v.Host(rec.Host); ok && !h.Reachable() && r.changed.Load() {
+		if h, ok := v.Host(rec.Host); ok && !h.Reachable() && w.changed.Load() {
 			last = last.Add(unreachableGrace)
 		}
-		if !r.observer.Now().Before(last) {
-			why = r.withMemberLog(ctx, v, rec.Host, why)
-			why = r.withFirewallAdvice(ctx, v, rec.Host, why)
+		if !w.observer.Now().Before(last) {
+			why = w.withMemberLog(ctx, v, rec.Host, why)
+			why = w.withFirewallAdvice(ctx, v, rec.Host, why)
 			return v, fmt.Errorf("%s: timed out after %v (%s): %w",
 				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), varname.ForSlowHosts, why)
 		}
-		if text := plan.DescribeFound(why); text != told || r.observer.Now().Sub(toldAt) >= waitRecordInterval {
-			told, toldAt = text, r.observer.Now()
-			if err := r.record(journal.RecordWithState(rec, journal.Waiting, text, 0)); err != nil {
+		if text := plan.DescribeFound(why); text != told || w.observer.Now().Sub(toldAt) >= waitRecordInterval {
+			told, toldAt = text, w.observer.Now()
+			if err := w.record(journal.RecordWithState(rec, journal.Waiting, text, 0)); err != nil {
 				return v, err
 			}
 		}
-		if err := wait.Sleep(ctx, r.pollDelay(scope, looked.Sub(began), r.observer.Now().Sub(looked))); err != nil {
+		if err := wait.Sleep(ctx, w.pollDelay(scope, looked.Sub(began), w.observer.Now().Sub(looked))); err != nil {
 			return v, err
 		}
 	}
@@ -89,10 +96,10 @@ const waitRecordInterval = 5 * time.Second
 
 // pollScope leaves out the host of a wait for etcd if it was just observed. Asking a member costs
 // far less than asking systemd, which takes processor time from an etcd that is starting.
-func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
+func (w waiter) pollScope(scope view.Scope, v view.View) view.Scope {
 	h := v.HostOrZero(scope.Host)
 	observed := h.LastObserved()
-	isRecent := observed.After(r.actedAt) && r.observer.Now().Sub(observed) < maxPollDelay
+	isRecent := observed.After(w.actedAt) && w.observer.Now().Sub(observed) < maxPollDelay
 	if scope.PollsMembers && h.Reachable() && isRecent {
 		return fact.Add(scope, fact.NoHost)
 	}
@@ -102,11 +109,11 @@ func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
 // pollDelay returns the delay before the next observation. The previous one started at offset late
 // in the wait, and lasted took. Continuous polling slows down the host that is being waited
 // for, and after a long wait another twentieth is negligible.
-func (r *run) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
+func (w waiter) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
 	if scope.PollsMembers {
 		took = 0 // pollScope spares the host
 	}
-	rest := max(r.Poll, min(max(took, late/20), maxPollDelay))
+	rest := max(w.Poll, min(max(took, late/20), maxPollDelay))
 	if len(scope.Also) > 0 {
 		rest = max(rest, manyHostsPollDelay)
 	}
@@ -141,9 +148,9 @@ func (r *run) withPeriodicWrites(ctx context.Context, until plan.Condition) plan
 
 // idleFor holds when this run's last change was at least d ago. A rerun that has made no change
 // yet does not wait.
-func (r *run) idleFor(d time.Duration) plan.Condition {
+func (w waiter) idleFor(d time.Duration) plan.Condition {
 	return func(view.View) error {
-		if past := r.observer.Now().Sub(r.actedAt); past < d {
+		if past := w.observer.Now().Sub(w.actedAt); past < d {
 			return fmt.Errorf("soak time: %v of %v", past.Round(time.Second), d)
 		}
 		return nil
@@ -152,18 +159,18 @@ func (r *run) idleFor(d time.Duration) plan.Condition {
 
 // limitTimeout limits a timeout to the time left until NotAfter, because no change could start
 // after it. It is for waits that do not follow from one of this run's changes.
-func (r *run) limitTimeout(patience time.Duration) time.Duration {
-	if r.NotAfter.IsZero() {
+func (w waiter) limitTimeout(patience time.Duration) time.Duration {
+	if w.NotAfter.IsZero() {
 		return patience
 	}
-	return max(0, min(patience, r.NotAfter.Sub(r.observer.Now())))
+	return max(0, min(patience, w.NotAfter.Sub(w.observer.Now())))
 }
 
 // reportRetry journals why a full observation is repeated.
-func (r *run) reportRetry(why error) error {
-	return r.record(journal.Record{
+func (w waiter) reportRetry(why error) error {
+	return w.record(journal.Record{
 		State:  journal.Waiting,
-		Took:   r.observer.Deadlines[plan.Electing],
+		Took:   w.observer.Deadlines[plan.Electing],
 		Detail: why.Error() + ": checking again",
 	})
 }
@@ -172,4 +179,26 @@ func (r *run) reportRetry(why error) error {
 func (r *run) await(ctx context.Context, rec journal.Record, until plan.Condition, patience time.Duration, scope view.Scope) (err error) {
 	r.view, err = r.waitUntil(ctx, rec, until, patience, scope, r.view)
 	return err
+}
+
+func (w waiter) awaitMember(ctx context.Context, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
+	rec := journal.Record{Title: "wait for the changed member", Host: name, Etcd: true}
+	return w.waitUntil(ctx, rec, until, w.observer.Deadlines[timeout], w.scopeOfHost(name), v)
+}
+
+// scope returns the union of some facts, and of what the procedure asks of every observation.
+func (w waiter) scope(facts ...fact.Fact) view.Scope {
+	return plan.ScopeOf(w.procedure, fact.Scope(facts...))
+}
+
+// subjects are those of the procedure.
+func (w waiter) subjects() fact.Fact { return fact.Subjects(plan.TraitsOf(w.procedure).Subjects) }
+
+func (w waiter) scopeOfHost(name string) view.Scope {
+	return w.scope(fact.Host(name), w.subjects())
+}
+
+// about is the host of a step or a check, and the subjects of the plan.
+func about(pl plan.Plan, host string) fact.Fact {
+	return fact.All(fact.Host(host), fact.Subjects(pl.Subjects))
 }

@@ -72,9 +72,9 @@ func advanceRaftLog(ctx context.Context, s *observe.Observer) error {
 // probeVoters writes through every voter that will remain. A write that a voter forwards to a leader
 // that has just gone fails only when the voter's own timeout expires. So transient errors are
 // retried until the Electing timeout.
-func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, waiting func(why string)) error {
-	err := r.retry(ctx, func() (final bool, err error) {
-		err = probeWrite(ctx, r.observer, v, parting)
+func (w waiter) probeVoters(ctx context.Context, v view.View, parting []string, waiting func(why string)) error {
+	err := w.retry(ctx, func() (final bool, err error) {
+		err = probeWrite(ctx, w.observer, v, parting)
 		return err != nil && !isTransient(err), err
 	}, func(why error) error {
 		waiting(fmt.Sprintf("%v: retrying the write", why))

@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+)
+
+// A run makes only the changes that the user has reviewed, confirmed or agreed to.
+
+// checkReviewed returns ErrPlanChanged if another plan was reviewed.
+func (r *run) checkReviewed() error {
+	if r.Expect == "" || len(r.observer.Run().FailedAttempts) > 0 { // the reviewed plan has announced the alternative
+		return nil
+	}
+	if digest := r.plan.Digest(r.view); digest != r.Expect {
+		return fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, digest)
+	}
+	return nil
+}
+
+// confirm prepares the diff for the inventory, and asks the user to agree to what will be lost.
+func (r *run) confirm() (err error) {
+	if r.result.Patch, err = r.plan.Patch(r.view); err != nil {
+		return err
+	}
+	if changes := r.plan.Question(); len(changes) > 0 && r.Ask != nil {
+		if err := r.Ask(changes); err != nil {
+			return err
+		}
+	}
+	switch {
+	case r.plan.Consent == nil:
+		return nil
+	case r.Agree == nil:
+		return &plan.Refusal{
+			Safeguard: safeguard.Consent,
+			Found:     "there is no terminal to ask for confirmation",
+			Hint:      advice.Say("give the code that -plan -sudo shows: -confirm=CODE"),
+		}
+	}
+	return r.Agree(*r.plan.Consent)
+}
+
+// checkConfirmed returns ErrPlanChanged if the plan loses something else than the user has confirmed.
+func (r *run) checkConfirmed(confirmed plan.Plan) error {
+	for _, name := range plan.ClearanceOf(&r.plan).Confirmed {
+		if !slices.Contains(plan.ClearanceOf(&confirmed).Confirmed, name) {
+			return fmt.Errorf("%w during the wait for confirmation or for the lock: %s",
+				ErrPlanChanged, describeUnknownEtcd(r.view, name))
+		}
+	}
+	needed := r.plan.Consent
+	if needed == nil || (confirmed.Consent != nil && confirmed.Consent.Code == needed.Code) {
+		return nil
+	}
+	return fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s",
+		ErrPlanChanged, needed.Code)
+}
+
+// checkAnswered returns ErrPlanChanged if the plan has other changes than the user was asked about.
+func (r *run) checkAnswered(answered []string) error {
+	if r.Ask == nil || slices.Equal(answered, r.plan.Question()) {
+		return nil
+	}
+	return fmt.Errorf("%w during the wait for the answer or for the lock", ErrPlanChanged)
+}
