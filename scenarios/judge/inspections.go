@@ -82,20 +82,13 @@ func dataKept(ctx context.Context, ev *Evidence) error {
 // cluster has recovered.
 // Make one with NewInspection.
 type Inspection struct {
-	Name string
-	Look func(ctx context.Context, h *handle) error
-}
-
-// A handle carries the evidence through the public field Inspection.Look, and keeps its fields and
-// methods out of the public API.
-type handle struct {
-	_  [0]func() // not comparable
-	ev *Evidence
+	Name  string
+	check func(ctx context.Context, ev *Evidence) error
 }
 
 // NewInspection names a check of the evidence.
 func NewInspection(name string, check func(ctx context.Context, ev *Evidence) error) Inspection {
-	return Inspection{Name: name, Look: func(ctx context.Context, h *handle) error { return check(ctx, h.ev) }}
+	return Inspection{Name: name, check: check}
 }
 
 // Inspect runs an inspection, and returns what it found. If a request timed out while the lab was
@@ -104,7 +97,7 @@ func (ev *Evidence) Inspect(ctx context.Context, i Inspection) error {
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
 		began := time.Now()
-		err := i.Look(ctx, &handle{ev: ev})
+		err := i.check(ctx, ev)
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || !ev.Meter.StarvedSince(began) {
 			return err
 		}

@@ -1,7 +1,6 @@
 package rig
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +47,6 @@ type Kill struct {
 	// process is killed from outside as soon as its journal has a record of the given step in
 	// the given state.
 	Point  int
-	Title  string // step title of the first release; prefer StepID
 	State  journal.State
 	StepID plan.StepID
 }
@@ -220,7 +218,7 @@ func (r *Rig) attend(ctx context.Context, p backend.Process, c Command, earlier 
 // must be killed.
 func (c Command) reached(earlier []string) bool {
 	k := c.Kill
-	step := moment.At{Step: cmp.Or(string(k.StepID), k.Title)}
+	step := moment.At{Step: string(k.StepID)}
 	run, ok := newRunIn(c.state(), earlier)
 	if !ok {
 		return false

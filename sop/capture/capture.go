@@ -21,12 +21,6 @@ const (
 	MaxMembers   = 15 // hosts with a member or with data
 )
 
-// The limits of earlier releases, which cannot read a larger capture.
-const (
-	MaxBytes = 1 << 20
-	MaxHosts = 200
-)
-
 // CheckSize returns an error if a group and its clients have too many hosts for a capture.
 func CheckSize(g *inventory.Group) error {
 	if n := len(g.Hosts) + len(g.Others); n > MaxSiteHosts {

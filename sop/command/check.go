@@ -32,17 +32,6 @@ func ForMage(args []string, targets []target.Target) []string {
 	return r.Words
 }
 
-// Called returns the first target that a command line calls. It returns false for an empty
-// line, -l or -h.
-func Called(args []string, targets []target.Target) (target.Target, bool) {
-	line := Line(args, targets)
-	if line == nil {
-		return target.Target{}, false
-	}
-	t, err := Find(line[0], targets)
-	return t, err == nil
-}
-
 // Line returns a command line in canonical form, without the options before the target and
 // with the names of flags in lower case. It returns nil for an empty line, -l or -h.
 func Line(args []string, targets []target.Target) []string {

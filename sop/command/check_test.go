@@ -159,15 +159,10 @@ func TestRefused(t *testing.T) {
 	require.ErrorContains(t, Check([]string{"removeMember", "a", "-expect=\x1b"}, target.All()), "control character")
 }
 
-func TestCalledAndSet(t *testing.T) {
-	c, ok := Called([]string{"-v", "addmember", "h", "-rehearse"}, target.All())
-	require.True(t, ok)
-	require.Equal(t, "addMember", c.Name)
+func TestLineAndSet(t *testing.T) {
 	require.Equal(t, []string{"addMember", "H", "-waive=Disk", "-rehearse"}, Line([]string{"-t", "1s", "ADDMEMBER", "H", "-Waive=Disk", "-REHEARSE"}, target.All()))
-	require.Nil(t, Line([]string{"-l"}, target.All()))
 	for _, args := range [][]string{nil, {"-l"}, {"-h", "addMember"}} {
-		_, ok := Called(args, target.All())
-		require.False(t, ok)
+		require.Nil(t, Line(args, target.All()))
 	}
 	require.True(t, Set([]string{"addMember", "h", "-rehearse"}, "rehearse"))
 	require.True(t, Set([]string{"addMember", "h", "-Rehearse=1"}, "rehearse"))
@@ -250,8 +245,9 @@ func TestEverythingHasHelp(t *testing.T) {
 // TestWaivable checks that Waivable lists exactly the safeguards that are passed to plan.Waivable.
 func TestWaivable(t *testing.T) {
 	paths := slices.Concat(repository.LayerSources(t), repository.ProductSources(t, "sop/runbook"))
-	isForTeams := func(path string) bool { return strings.HasSuffix(path, "runbook/checks.go") } // they declare their own risks
-	paths = slices.DeleteFunc(paths, isForTeams)
+	paths = slices.DeleteFunc(paths, func(path string) bool { // teams declare their own risks, and a forecast repeats one
+		return strings.HasSuffix(path, "runbook/checks.go") || strings.HasSuffix(path, "runbook/forecast.go")
+	})
 	functions := map[string]ast.Node{}
 	constants := map[string]string{} // of package safeguard
 	var waivable []ast.Expr

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -150,44 +149,4 @@ func (m Member) RenderConf(form Form) []byte {
 // envValue escapes a value for use between double quotes in a systemd environment file.
 func envValue(v string) string {
 	return strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`).Replace(v)
-}
-
-// EditConf edits a member's configuration in either form; see EditMember. In an environment
-// file, only the member list and the cluster state can be edited.
-func EditConf(form Form, content []byte, e MemberEdit) ([]byte, error) {
-	if form != Env {
-		return EditMember(content, e)
-	}
-	edited, err := e.applyEnv(content)
-	if err != nil {
-		return nil, fmt.Errorf("edit etcd's environment: %w", err)
-	}
-	return edited, nil
-}
-
-func (e MemberEdit) applyEnv(content []byte) ([]byte, error) {
-	present, err := parseEnv(content)
-	if err != nil {
-		return nil, err
-	}
-	if err := e.check(); err != nil {
-		return nil, err
-	}
-	if (e != MemberEdit{State: e.State, Initial: e.Initial}) {
-		return nil, errors.New("in an environment file, only the member list and the cluster state can be edited")
-	}
-	if e.State != nil && *e.State != present.State {
-		content = SetVariable(content, variable(keyState), *e.State)
-	}
-	if e.Initial != nil && !samePeers(present.Initial, *e.Initial) {
-		content = SetVariable(content, variable(keyInitial), formatInitial(*e.Initial))
-	}
-	again, err := parseEnv(content)
-	switch {
-	case err != nil:
-		return nil, err
-	case e.State != nil && again.State != *e.State, e.Initial != nil && !samePeers(again.Initial, *e.Initial):
-		return nil, errors.New("the edit would not give the intended values; edit the file by hand")
-	}
-	return content, nil
 }

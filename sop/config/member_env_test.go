@@ -1,7 +1,6 @@
 package config
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,29 +28,13 @@ func TestEnvironmentFile(t *testing.T) {
 		Other: []Setting{{Key: "ETCD_ENABLE_PPROF", Value: "true"}},
 	}, m)
 
-	peers, state := append(m.Initial, Peer{"gamma", "http://10.0.0.3:2380"}), StateExisting
-	edited, err := EditConf(Env, []byte(environment), MemberEdit{Initial: &peers, State: &state})
-	require.NoError(t, err)
-	require.Equal(t, strings.NewReplacer("STATE=new", "STATE=existing", `0.2:2380"`, `0.2:2380,gamma=http://10.0.0.3:2380"`).Replace(environment), string(edited),
-		"every other byte stays")
-	again, err := EditConf(Env, edited, MemberEdit{Initial: &peers, State: &state})
-	require.NoError(t, err)
-	require.Equal(t, &edited[0], &again[0], "what is so already is left alone")
-
-	bare, err := EditConf(Env, []byte("ETCD_NAME=a"), MemberEdit{Initial: &peers, State: &state})
-	require.NoError(t, err)
-	require.Equal(t, "ETCD_NAME=a\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\nETCD_INITIAL_CLUSTER=\"alpha=http://10.0.0.1:2380,beta=http://10.0.0.2:2380,gamma=http://10.0.0.3:2380\"\n", string(bare))
-
 	for text, want := range map[string]string{
 		"ETCD_INITIAL_CLUSTER=alpha\n":  `"alpha" is not NAME=URL`,
 		"ETCD_QUOTA_BACKEND_BYTES=8G\n": "line 1: ETCD_QUOTA_BACKEND_BYTES",
 	} {
-		_, err := EditConf(Env, []byte(text), MemberEdit{Initial: &peers, State: &state})
+		_, err := ParseConf(Env, []byte(text))
 		require.ErrorContains(t, err, want, text)
 	}
-	quota := int64(1)
-	_, err = EditConf(Env, []byte(environment), MemberEdit{Quota: &quota})
-	require.ErrorContains(t, err, "only the member list and the cluster state")
 }
 
 func TestRenderEnvironment(t *testing.T) {
@@ -71,26 +54,6 @@ func TestRenderEnvironment(t *testing.T) {
 	require.Equal(t, m, yaml)
 }
 
-func FuzzEnvironment(f *testing.F) {
-	f.Add(environment)
-	f.Add("export ETCD_INITIAL_CLUSTER='a=http://x:1' # c\r\nETCD_NAME=\"x\\\"y\"")
-	f.Fuzz(func(t *testing.T, text string) {
-		peers, state := []Peer{{"a", "http://10.0.0.1:2380"}, {"b", "http://10.0.0.2:2380"}}, StateExisting
-		edited, err := EditConf(Env, []byte(text), MemberEdit{Initial: &peers, State: &state})
-		if err != nil {
-			return
-		}
-		m, err := ParseConf(Env, edited)
-		require.NoError(t, err)
-		require.True(t, samePeers(peers, m.Initial))
-		require.Equal(t, state, m.State)
-		before, err := ParseConf(Env, []byte(text))
-		require.NoError(t, err)
-		before.Initial, before.State, m.Initial, m.State = nil, "", nil, ""
-		require.Equal(t, before, m, "nothing else changes")
-	})
-}
-
 func TestPlacement(t *testing.T) {
 	p := Pigsty()
 	require.Equal(t, UnitPath, p.UnitPath())
@@ -106,29 +69,6 @@ func TestPlacement(t *testing.T) {
 	require.Equal(t, []string{"/etc/default", "/etc/ssl/kv", "/etc/ssl/private"}, l.Dirs())
 	require.Equal(t, OwnedFile{Path: "/etc/ssl/private/me.key", Owner: "kv", Group: "kv", Mode: 0o600, Secret: true}, l.Place(ServerKeyFile()))
 	require.Equal(t, "/etc/systemd/system/etcd@main.service.d/etcdrill-join.conf", l.Place(JoinDropInFile()).Path)
-}
-
-func TestPlainUnit(t *testing.T) {
-	l := Layout{Unit: "etcd.service", Conf: "/etc/default/etcd", Form: Env}
-	unit := func(service string) error {
-		u, err := ParseUnit([]byte("[Service]\n" + service))
-		require.NoError(t, err)
-		return PlainUnit(u, l)
-	}
-	require.NoError(t, unit("Environment=ETCD_NAME=%H\nEnvironment=ETCD_DATA_DIR=/var/lib/etcd/default\nEnvironmentFile=-/etc/default/%p\nExecStart=/usr/bin/etcd $DAEMON_ARGS"))
-	require.NoError(t, unit("EnvironmentFile=/etc/default/etcd\nExecStart=/usr/bin/etcd --logger=zap"))
-	for service, want := range map[string]string{
-		"EnvironmentFile=/etc/default/etcd\nExecStart=/usr/bin/etcd --name=a":                            "command line has --name=a",
-		"EnvironmentFile=/etc/default/etcd\nExecStart=/usr/bin/etcd -listen-peer-urls http://10.0.0.1:1": "-listen-peer-urls",
-		"EnvironmentFile=/etc/default/etcd\nEnvironment=ETCD_NAME=a\nExecStart=/usr/bin/etcd":            "environment has ETCD_NAME",
-		"EnvironmentFile=/etc/etcd/env\nExecStart=/usr/bin/etcd":                                         "it reads /etc/etcd/env instead of /etc/default/etcd",
-		"ExecStart=/usr/bin/etcd --config-file /etc/etcd.yml":                                            "it reads no file",
-	} {
-		require.ErrorContains(t, unit(service), want, service)
-	}
-	l = Layout{Unit: "etcd.service", Conf: "/etc/etcd.yml", Form: YAML}
-	require.NoError(t, unit("ExecStart=/usr/bin/etcd --config-file /etc/etcd.yml"))
-	require.ErrorContains(t, unit("ExecStart=/usr/bin/etcd --config-file /etc/other.yml"), "it reads /etc/other.yml")
 }
 
 func TestEnvironmentFileIsNotAShellScript(t *testing.T) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
@@ -76,19 +75,4 @@ func listensFor(listen, want string) bool {
 	l, _, same := compareURLs(listen, want)
 	addr, err := netip.ParseAddr(l)
 	return same && err == nil && addr.IsUnspecified() || advertises(listen, want)
-}
-
-// EditURLs applies changes to a member's configuration and keeps every other byte.
-func EditURLs(form Form, content []byte, changes []URLChange) (_ []byte, err error) {
-	for _, c := range changes {
-		if form == Env {
-			content = SetVariable(content, variable(c.Key), c.New)
-		} else {
-			content, err = setScalar(content, scalar{text: c.New}, keyOrder[:max(0, slices.Index(keyOrder, c.Key))], c.Key)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("set %s: %w", c.Key, err)
-		}
-	}
-	return content, nil
 }

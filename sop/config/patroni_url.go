@@ -52,18 +52,6 @@ func (d *document) editPatroniURL(key string, u *url.URL, endpoints []string) ([
 	return edited, nil
 }
 
-// PatroniUsesProxies reports whether a Patroni with this file and these variables
-// (NAME=value) keeps to its configured endpoints instead of discovering the members.
-func PatroniUsesProxies(p Patroni, env []string) bool {
-	if proxy, _ := variableIn(env, "PATRONI_ETCD3_PROXY"); proxy != "" {
-		return true
-	}
-	if value, _ := variableIn(env, "PATRONI_ETCD3_USE_PROXIES"); value != "" {
-		return patroniTrue(value)
-	}
-	return p.UseProxies
-}
-
 // patroniTrue reads a boolean as Patroni and YAML 1.1 spell it.
 func patroniTrue(value string) bool {
 	return slices.Contains([]string{"true", "yes", "on", "1"}, strings.ToLower(value))

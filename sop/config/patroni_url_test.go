@@ -31,10 +31,3 @@ func TestPatroniURL(t *testing.T) {
 	require.ErrorContains(t, err, "line 2: etcd3.url is not a URL")
 	require.NotContains(t, err.Error(), "hush")
 }
-
-func TestPatroniUsesProxies(t *testing.T) {
-	require.True(t, PatroniUsesProxies(Patroni{}, []string{"PATRONI_ETCD3_USE_PROXIES=On"}))
-	require.True(t, PatroniUsesProxies(Patroni{}, []string{"PATRONI_ETCD3_PROXY=https://a"}))
-	require.False(t, PatroniUsesProxies(Patroni{UseProxies: true}, []string{"PATRONI_ETCD3_USE_PROXIES=false"}))
-	require.False(t, PatroniUsesProxies(Patroni{}, nil))
-}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"path"
-	"strings"
 )
 
 // A Form is the format of a member's configuration.
@@ -119,55 +118,4 @@ func FormOf(conf string) Form {
 		return Env
 	}
 	return YAML
-}
-
-// PlainUnit checks that a unit reads all member-specific settings from a file, so that the
-// same unit can be installed on another host. Otherwise it returns an error that names what
-// prevents this.
-func PlainUnit(u UnitSpec, l Layout) error {
-	for _, a := range u.Args {
-		if name, _, _ := Option(a); ownSetting(name) {
-			return perMember("its command line has " + a)
-		}
-	}
-	for _, e := range u.Environment {
-		name, value, _ := strings.Cut(e, "=")
-		key, is := settingOf(name)
-		if is && ownSetting(key) && !strings.Contains(value, "%") && key != keyDataDir {
-			return perMember("its environment has " + name)
-		}
-	}
-	if l.Form == YAML {
-		if u.ConfPath != l.Conf {
-			return perMember("it reads " + orNothing(u.ConfPath) + " instead of " + l.Conf)
-		}
-		return nil
-	}
-	for _, f := range u.EnvironmentFiles {
-		f = strings.ReplaceAll(strings.TrimPrefix(f, "-"), "%p", strings.TrimSuffix(l.Unit, ".service"))
-		if f == l.Conf {
-			return nil
-		}
-	}
-	return perMember("it reads " + orNothing(strings.Join(u.EnvironmentFiles, ", ")) + " instead of " + l.Conf)
-}
-
-func orNothing(s string) string {
-	if s == "" {
-		return "no file"
-	}
-	return s
-}
-
-type perMember string
-
-func (p perMember) Error() string { return string(p) }
-
-// ownSetting reports whether an etcd setting is member-specific.
-func ownSetting(name string) bool {
-	switch name {
-	case keyName, keyDataDir, keyWALDir, keyInitial, keyState, keyPeerURL, keyListenPeer, keyListenClient, keyClientURL:
-		return true
-	}
-	return false
 }

@@ -3,32 +3,12 @@ package config
 import (
 	"fmt"
 	"maps"
-	"slices"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/internal/version"
 )
-
-// Settings returns the names of all settings in a member's configuration, spelled like etcd's
-// flags, such as "quota-backend-bytes". Settings inside YAML sections are omitted.
-func Settings(form Form, content []byte) ([]string, error) {
-	if form == Env {
-		var names []string
-		for _, a := range envEntries(content) {
-			if name, is := settingOf(a.name); is {
-				names = append(names, name)
-			}
-		}
-		return names, nil
-	}
-	var all map[string]any
-	if err := yaml.Unmarshal(content, &all); err != nil {
-		return nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskYAMLError(content, err))
-	}
-	return slices.Sorted(maps.Keys(all)), nil
-}
 
 // Nowhere is a data directory that cannot exist. An etcd that is started with it reads its
 // whole configuration and exits before it changes anything.

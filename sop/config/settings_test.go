@@ -6,17 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSettings(t *testing.T) {
-	names, err := Settings(YAML, []byte("name: a\n\"enable-v2\": false\nclient-transport-security:\n  cert-file: x\n"))
-	require.NoError(t, err)
-	require.Equal(t, []string{"client-transport-security", "enable-v2", "name"}, names)
-	names, err = Settings(Env, []byte("ETCD_NAME=a\n# ETCD_NOTHING=1\nETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME=\"1m\"\nDAEMON_ARGS=x\n"))
-	require.NoError(t, err)
-	require.Equal(t, []string{"name", "experimental-corrupt-check-time"}, names)
-	_, err = Settings(YAML, []byte("name: [\n"))
-	require.Error(t, err)
-}
-
 // Rehearsed keeps all settings of the file, except for the data directory and the log.
 func TestRehearsed(t *testing.T) {
 	file, env, err := Rehearsed(YAML, []byte("name: a\ndata-dir: '/data/etcd'\nlog-outputs: [/var/log/etcd.log]\nenable-log-rotation: true\nelection-timeout: 1000\n"))

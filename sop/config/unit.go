@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -167,27 +166,6 @@ func configured(words []string) (args []string, conf string) {
 		conf = value
 	}
 	return args, conf
-}
-
-// InShell returns etcd's other arguments when a unit starts the program through a shell, as in
-// sh -c "exec etcd --name=a". It stops at the first word with syntax that only a shell can
-// evaluate.
-func InShell(args []string, program string) []string {
-	line := strings.Join(args, " ")
-	words, err := unitsyntax.Words(line)
-	if err != nil {
-		words = strings.Fields(line)
-	}
-	at := slices.IndexFunc(words, func(w string) bool { return path.Base(w) == path.Base(program) })
-	if at < 0 {
-		return nil
-	}
-	words = words[at+1:]
-	if end := slices.IndexFunc(words, func(w string) bool { return strings.ContainsAny(w, "|&;<>`(") }); end >= 0 {
-		words = words[:end]
-	}
-	args, _ = configured(words)
-	return args
 }
 
 // Option splits an etcd argument into name and value. given reports whether the argument

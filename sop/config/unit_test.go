@@ -39,19 +39,6 @@ func TestOptions(t *testing.T) {
 	require.Equal(t, []string{"--a=1x", "--b", "3", "--name", "a b", "--c", ""}, u.Options([]byte("B=3\nMORE=\"--name 'a b' --c\"\n")), "a file stands above the unit")
 }
 
-// The cases cover the unit of the RHEL 7 packages and handwritten units.
-func TestInShell(t *testing.T) {
-	for line, options := range map[string][]string{
-		`/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd --name=\"${ETCD_NAME}\" --data-dir /d"`: {"--name=${ETCD_NAME}", "--data-dir", "/d"},
-		`/bin/sh -c 'exec etcd --config-file /c --debug >>/var/log/etcd.log 2>&1'`:               {"--debug"},
-		`/usr/bin/start-it --name=a`: nil,
-	} {
-		u, err := ParseUnit([]byte("[Service]\nExecStart=" + line + "\n"))
-		require.NoError(t, err)
-		require.Equal(t, options, InShell(u.Args, "/usr/bin/etcd"), line)
-	}
-}
-
 func TestParseUnitOfOthers(t *testing.T) {
 	u, err := ParseUnit([]byte(`
 ; a unit by hand

@@ -31,7 +31,6 @@ func TestUndeclaredReadIsFound(t *testing.T) {
 		own := plan.Safeguard{Name: "own", Holds: guard.SameHash().Holds}
 		guarded := plan.Step{Until: func(view.View) error { return nil }, Needs: []plan.Safeguard{own}}
 		require.Equal(g.T, []string{"safeguard own reads fact.Hashes"}, undeclared(guarded))
-		guarded.Hash = true // as a user's procedure declares it
-		require.Empty(g.T, undeclared(guarded))
+		require.Empty(g.T, undeclared(guarded.Reading(fact.Hashes)))
 	})
 }

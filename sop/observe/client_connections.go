@@ -29,11 +29,11 @@ func (s *Observer) probeConnections(ctx context.Context, v *view.View, scope vie
 	}
 	s.runProbes(ctx, *v, byHost)
 	for i, h := range inScope {
-		var results []view.Connection
+		var results []view.ClientProbe
 		for _, p := range byHost[i] {
-			results = append(results, view.Connection{ClientProbe: p.ClientProbe, Handshake: p.request.Handshake()})
+			results = append(results, p.ClientProbe)
 		}
-		view.SetConnections(h, results)
+		h.Connections = results
 	}
 }
 

@@ -114,7 +114,7 @@ func keepHostIdentity(facts *host.Facts, known host.Facts, q host.Question) {
 func (in *inspection) reuseUnaskedFacts(q host.Question, askedPrograms bool) {
 	in.result.Listen = in.known.Listen
 	in.result.Log, in.result.LogProblem = in.known.Log, in.known.LogProblem
-	view.SetConnections(&in.result, in.known.Connections())
+	in.result.Connections = in.known.Connections
 
 	facts, known := &in.result.Facts, in.known.Facts
 	if q.Etcd == "" {

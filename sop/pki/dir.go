@@ -90,17 +90,6 @@ func (d Dir) LoadCert() ([]byte, error) {
 	return certPEM, nil
 }
 
-// Request writes a member's certificate signing request for an external CA, and returns its
-// path. It generates a key with mode 0600 only if there is none, so that a pending request
-// stays valid.
-func (d Dir) Request(random io.Reader, leaf Leaf) (string, error) {
-	t, err := leaf.template()
-	if err != nil {
-		return "", fmt.Errorf("request a certificate for %s: %w", leaf.Name, err)
-	}
-	return d.RequestLike(random, leaf.Name, t)
-}
-
 // RequestLike is like Request, with the subject, names and key type of a certificate.
 func (d Dir) RequestLike(random io.Reader, name string, like *x509.Certificate) (string, error) {
 	path, err := d.request(random, name, like)
@@ -318,18 +307,4 @@ func (d Dir) LoadPair(name string) (Pair, error) {
 		return Pair{}, fmt.Errorf("read request of %s: %w", name, err)
 	}
 	return p, nil
-}
-
-// RemovePair removes the files of a member that was permanently removed. Missing files are not
-// an error.
-func (d Dir) RemovePair(name string) error {
-	if err := checkName(name); err != nil {
-		return fmt.Errorf("remove certificate: %w", err)
-	}
-	for _, path := range []string{d.KeyPath(name), d.CertPath(name), d.CSRPath(name)} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("remove certificate of %s: %w", name, err)
-		}
-	}
-	return nil
 }

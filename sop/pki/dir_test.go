@@ -171,11 +171,6 @@ func TestPairs(t *testing.T) {
 	require.ErrorIs(t, CheckLeaf(got, ca.CertPEM, "10.10.10.10", start(), 0), ErrKeyMismatch)
 	require.NoError(t, d.SavePair("etcd-1", renewed))
 
-	require.NoError(t, d.RemovePair("etcd-1"))
-	require.NoError(t, d.RemovePair("etcd-1"))
-	require.Empty(t, names(t, filepath.Join(string(d), "etcd")))
-	require.Empty(t, names(t, filepath.Join(string(d), "csr")))
-	require.NoError(t, d.SavePair("etcd-1", issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.11"})))
 }
 
 func TestPairsFollowLinks(t *testing.T) {
@@ -201,7 +196,6 @@ func TestPairsRefuse(t *testing.T) {
 		require.Error(t, d.SavePair(name, a), "%q", name)
 		_, err := d.LoadPair(name)
 		require.ErrorContains(t, err, "is not valid in a certificate", "%q", name)
-		require.Error(t, d.RemovePair(name), "%q", name)
 	}
 	require.Empty(t, names(t, string(d)), "a refusal writes nothing")
 	_, err := NewCA(rand.Reader, start())

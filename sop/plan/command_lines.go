@@ -70,9 +70,6 @@ func FormatNotes(v view.View, notes ...advice.Note) []string {
 	return advice.NoteTexts(WriteNotes(v, notes...))
 }
 
-// FormatNote returns one note as a string.
-func FormatNote(v view.View, n advice.Note) string { return WriteNotes(v, n)[0].String() }
-
 // copyCommand makes a copy that only the user can read.
 func copyCommand(c advice.Caller, v view.View, f advice.RemoteFile) string {
 	read := CommandOnHost(v, f.Source.Host, advice.QuoteWords([]string{"cat", f.From}))

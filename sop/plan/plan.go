@@ -106,21 +106,8 @@ type Step struct {
 	// does some things only after a write.
 	Nudge bool
 
-	// What is observed for it.
-
-	Also []string // other hosts that its conditions need
 	// reads are the facts that Until reads; see Reading.
 	reads []fact.Fact
-	// Sees is the part of Host that Until depends on and that can change while the step
-	// waits; nil for the whole host. Safeguards always see the whole of Host. In a change of
-	// members or of the leader, it is also all that they see of the other members' hosts.
-	Sees *view.Glimpse
-	// Shake is set if its safeguards need TLS handshakes from Host.
-	Shake bool
-	// Hash is set if they need the members' hashes.
-	Hash bool
-	// Try is set if they need a test start of the new etcd with Host's configuration.
-	Try bool
 
 	// Which steps run with it.
 

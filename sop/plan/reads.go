@@ -16,17 +16,8 @@ func (s Step) Reading(facts ...fact.Fact) Step {
 	return s
 }
 
-// StepReads returns the facts that a step has declared, with Reading or in its exported fields.
-func StepReads(s Step) fact.Fact {
-	return fact.All(
-		fact.OtherHosts(s.Also...),
-		fact.If(s.Shake, fact.Handshakes),
-		fact.If(s.Hash, fact.Hashes),
-		fact.If(s.Try, fact.Trial),
-		fact.All(s.reads...),
-		fact.If(s.Sees != nil, fact.Only(s.Sees)), // last, because a user may set it on a built-in step
-	)
-}
+// StepReads returns the facts that a step has declared with Reading.
+func StepReads(s Step) fact.Fact { return fact.All(s.reads...) }
 
 // OtherHosts returns the hosts that the condition of a step reads besides its own.
 func (s Step) OtherHosts() []string { return fact.Scope(StepReads(s)).Also }

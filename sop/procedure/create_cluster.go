@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -40,10 +38,6 @@ type CreateCluster struct {
 	Waive []string
 	Token string // a new initial-cluster-token
 	Stamp string // timestamp in the names of set-aside data
-	// Since is when an interrupted run of this command began. A cluster whose token was
-	// made in that second or later is the goal of Clean, and is not cleared again.
-	// ResumeCreate recognises that cluster exactly, and makes Since unnecessary.
-	Since time.Time
 
 	interrupted []interruptedCreate // see ResumeCreate
 }
@@ -213,10 +207,8 @@ func (p CreateCluster) createdByThisCommand(v view.View) bool {
 	if !found || id != view.ExpectedClusterID(v, token) {
 		return false
 	}
-	made, _ := config.TokenTime(token)
-	isRecent := !p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
 	createdIt := func(c interruptedCreate) bool { return c.created(token, id) }
-	return isRecent || slices.ContainsFunc(p.interrupted, createdIt)
+	return slices.ContainsFunc(p.interrupted, createdIt)
 }
 
 // tearDown adds the teardown of the existing etcd to a plan. It returns the View that the rest is planned

@@ -38,16 +38,14 @@ func TestRebuildKeepsThePrimaryWhereverItIsKilled(t *testing.T) {
 		clone := func(name string) *fake.Rig { return g.Clone(filepath.Join(fake.TempDir(t), name)) }
 		whole := clone("whole")
 		for _, n := range fake.SweepPoints(g, whole.Count(rebuild(whole))) {
-			cut, began := clone(fmt.Sprint(n)), time.Now()
+			cut := clone(fmt.Sprint(n))
 			_, at, err := cut.Operator().DieAt(n, rebuild(cut))
 			require.NoError(t, err)
 			for range 3 {
 				time.Sleep(fake.LoopWait)
 				cut.Bearers() // lets the Patronis run
 			}
-			again := rebuild(cut)
-			again.Since = began
-			cut.Must(again)
+			cut.Must(cut.Resumed(rebuild(cut)))
 			pg := cut.World.Machines[fake.PgHosts[0]].Patroni.Pg
 			require.Equal(t, fake.PgHosts[0], pg.Leader, "killed at %v", at)
 			requireResumed(cut)

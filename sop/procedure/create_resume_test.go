@@ -130,14 +130,3 @@ func TestCreateCleanResumesAJournalOfTheFirstRelease(t *testing.T) {
 		})
 	}
 }
-
-func TestCreateCleanStillResumesBySince(t *testing.T) {
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		yes, began := true, time.Now()
-		first, _ := clean(g)
-		killAtTheEnd(g, first)
-		p := g.Create()
-		p.Clean, p.Since = &yes, began
-		require.True(t, g.Must(p).Plan.Empty())
-	})
-}

@@ -22,7 +22,7 @@ import (
 
 // safeguards returns the safeguards that do not depend on whether an existing etcd is replaced.
 func (p CreateCluster) safeguards(v view.View) []plan.Safeguard {
-	isResumed := len(p.interrupted) > 0 || !p.Since.IsZero()
+	isResumed := len(p.interrupted) > 0
 	needs := []plan.Safeguard{
 		guard.InventoryValid(),
 		guard.NotManagedByKubeadm(),

@@ -12,8 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
@@ -91,7 +91,7 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 }
 
 const addLoginByHand = "add a user and password to the file, and reload the client. They are harmless while " +
-	"authentication is off, except for Patroni before " + patroni.FirstToLogIn + ", which must be upgraded first"
+	"authentication is off, except for Patroni before " + dcs.FirstToLogIn + ", which must be upgraded first"
 
 // sharesRole reports whether another user has the role that is named after a user. A permission for that
 // role would be given to both.
@@ -363,7 +363,7 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 					Host: c.Host,
 					Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
 						"but is incompatible with authentication in etcd %s", textfmt.OrNone(m.Version), with),
-					Needed: "Patroni " + patroni.FirstToLogIn + " or newer",
+					Needed: "Patroni " + dcs.FirstToLogIn + " or newer",
 					Hint:   advice.Say("upgrade Patroni first, replicas before the primary"),
 				}
 				if err != nil {

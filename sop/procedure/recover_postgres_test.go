@@ -36,9 +36,7 @@ func inBothRecoveries(t *testing.T, test func(g *fake.Rig, pg *fake.Postgres, co
 					if name == "restore" {
 						return g.Restore(began)
 					}
-					p := rebuild(g)
-					p.Since = began
-					return p
+					return g.Resumed(rebuild(g))
 				})
 			})
 		})

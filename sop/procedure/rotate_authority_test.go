@@ -17,9 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
+	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
@@ -291,7 +293,9 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 		other(view.Trust) // from an earlier rotation to another CA
 		g.Trusting()
 		r := g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Sign, Clients: true}, "other-clusters")
-		require.Equal(g.T, "first: CLUSTER=etcd-b etcdrill rotateCerts -ca=trust", r.Hint.String())
+		require.Equal(g.T, "first: CLUSTER=etcd-b etcdrill rotateCerts -ca=trust", r.Hint.Inline(func(c advice.Command) string {
+			return plan.FormatCommand(advice.Caller{}, view.View{}, c)
+		}))
 		other(view.Trust)
 		g.Signing()
 		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Retire, Stamp: fake.StampNow()}, "other-clusters")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -95,7 +96,7 @@ func (p *part) stepInBlock(s *Step) plan.Step {
 		Also:  []string{stop.host},
 	})
 	if s.kind == waitStep {
-		planned.Also = []string{stop.host}
+		planned = planned.Reading(fact.OtherHosts(stop.host))
 	}
 	tracker := planned.Tracker()
 	if begin := tracker.Begin; begin != nil {

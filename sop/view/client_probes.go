@@ -3,7 +3,6 @@ package view
 import (
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 )
@@ -90,32 +89,7 @@ func (v View) ClientProbes() []ClientProbe { return v.clientProbes }
 // SetClientProbes sets View.clientProbes.
 func SetClientProbes(v *View, to []ClientProbe) { v.clientProbes = to }
 
-// A Connection is a probe without a login, of a URL that the client's list may get.
-type Connection struct {
-	ClientProbe
-	Handshake host.Handshake
-}
-
-// Connections returns the latest results for the clients on a host; see Scope.Shake.
-func (h HostView) Connections() []Connection { return h.connections }
-
 // ConnectionsWork reports whether none of those has failed or lacks a result.
 func (h HostView) ConnectionsWork() bool {
-	return !slices.ContainsFunc(h.connections, func(c Connection) bool { return c.Link != probe.LinkWorks })
-}
-
-// SetConnections sets HostView.connections, and HostView.Shakes from them.
-func SetConnections(h *HostView, to []Connection) {
-	h.connections, h.Shakes = to, nil
-	for _, c := range to {
-		if c.Handshake.CA == "" || c.Link == probe.LinkUnknown {
-			continue
-		}
-		if h.Shakes == nil {
-			h.Shakes = map[host.Handshake]string{}
-		}
-		if h.Shakes[c.Handshake] = ""; c.Link == probe.LinkFails {
-			h.Shakes[c.Handshake] = c.Reason
-		}
-	}
+	return !slices.ContainsFunc(h.Connections, func(c ClientProbe) bool { return c.Link != probe.LinkWorks })
 }

@@ -45,11 +45,8 @@ type HostView struct {
 
 	// Its network.
 
-	// Shakes are the results of TLS handshakes from this host: "" if the member accepted
-	// the certificate, or else the error text. Missing entries were not tested.
-	Shakes map[host.Handshake]string
-	// connections are the results of the last probes for Scope.Reach or Scope.Shake.
-	connections   []Connection
+	// Connections are the results of the last probes for Scope.Reach or Scope.Shake.
+	Connections   []ClientProbe
 	PacketFilters []PacketFilter // read only if a client cannot connect
 	Routes        []Route        // see observe.traceRoutes
 

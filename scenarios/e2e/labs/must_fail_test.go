@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -56,10 +57,10 @@ func TestRowsThatMustFail(t *testing.T) {
 	})
 	t.Run("an operator that could not be killed", func(t *testing.T) {
 		t.Parallel()
-		red(t, result.Unknown, "before it could be killed", execute.Invocation{Command: "restart -plan=true", Kill: &rig.Kill{Title: "no such step", State: journal.Done}})
+		red(t, result.Unknown, "before it could be killed", execute.Invocation{Command: "restart -plan=true", Kill: &rig.Kill{StepID: "no-such-step", State: journal.Done}})
 	})
 	// The verdict is also unknown if the membership was changed before.
-	never := &rig.Kill{Title: "no such step", State: journal.Done}
+	never := &rig.Kill{StepID: "no-such-step", State: journal.Done}
 	t.Run("an operator that could not be killed and came to its goal", func(t *testing.T) {
 		t.Parallel()
 		red(t, result.Unknown, "before it could be killed", execute.Invocation{Command: "addMember 10.10.10.13", UnderLoad: true, Kill: never})
@@ -67,7 +68,7 @@ func TestRowsThatMustFail(t *testing.T) {
 	t.Run("a change of members that nobody completed", func(t *testing.T) {
 		t.Parallel()
 		red(t, result.Unknown, "before it could be killed",
-			execute.Invocation{Command: "addMember 10.10.10.13", UnderLoad: true, Kill: &rig.Kill{Title: "add as learner", State: journal.Done}},
+			execute.Invocation{Command: "addMember 10.10.10.13", UnderLoad: true, Kill: &rig.Kill{StepID: plan.StepAddLearner, State: journal.Done}},
 			execute.Invocation{Command: "restart -plan=true", UnderLoad: true, Kill: never})
 	})
 	t.Run("words that were not said", func(t *testing.T) {

@@ -292,11 +292,10 @@ func Sweeps() []sweep {
 		}},
 		{Name: "purge", Hosts: 3, Prepare: up, Procedure: always(procedure.PurgeCluster{})},
 		{Name: "create over 3", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			began := time.Now() // each run has its own token
 			return func() plan.Procedure {
-				p := g.Create()
-				p.Clean, p.Since = &yes, began
-				return p
+				p := g.Create() // each run has its own token
+				p.Clean = &yes
+				return g.Resumed(p)
 			}
 		}},
 		{Name: "create again", Hosts: 1, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
@@ -305,4 +304,10 @@ func Sweeps() []sweep {
 			return always(p)(g)
 		}},
 	}
+}
+
+// Resumed returns p as the command line builds it, with the interrupted runs in the journals.
+func (g *Rig) Resumed(p procedure.CreateCluster) procedure.CreateCluster {
+	p, _ = procedure.ResumeCreate(p, g.Operator().Site.StateDir().History(), time.Now())
+	return p
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -282,7 +282,7 @@ func (w *world) serves() bool {
 // in.
 func (w *world) turnsAway(p *patroniProcess) bool {
 	for _, c := range w.Clusters {
-		if c.Auth && !(patroni.Member{Version: p.Version}).LogsIn() {
+		if c.Auth && !(dcs.Member{Version: p.Version}).LogsIn() {
 			return true
 		}
 	}

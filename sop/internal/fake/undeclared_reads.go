@@ -26,11 +26,11 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 		}
 	},
 	"Handshakes": func(_ *view.View, h *view.HostView) {
-		all := slices.Clone(h.Connections())
+		all := slices.Clone(h.Connections)
 		for i := range all {
 			all[i].Link, all[i].Reason = probe.LinkFails, "spoiled"
 		}
-		view.SetConnections(h, all)
+		h.Connections = all
 	},
 	"VIPManagerProbes": func(v *view.View, h *view.HostView) {
 		rejected := view.ClientProbe{Host: h.Name, Kind: clients.VIPManager, File: plan.VIPManagerClient(*h).Path}

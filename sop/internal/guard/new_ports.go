@@ -75,7 +75,7 @@ func connectedClientHosts(v view.View) (names []string) {
 	}
 	for _, h := range v.Hosts {
 		isWaived := slices.Contains(waived, safeguard.OnHost(safeguard.ClientReaches, h.Name))
-		if len(h.Connections()) > 0 && h.ConnectionsWork() && !isWaived {
+		if len(h.Connections) > 0 && h.ConnectionsWork() && !isWaived {
 			names = append(names, h.Name)
 		}
 	}

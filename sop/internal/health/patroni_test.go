@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -70,7 +69,7 @@ func TestWhetherPatroniHasAppliedAReload(t *testing.T) {
 	}{
 		"its main loop has run since":              {lastLoop: time.Second, want: true},
 		"it has reached etcd only for our request": {lastSeen: time.Second},
-		"it has reached etcd after loop_wait":      {lastSeen: patroni.DefaultLoopWait + time.Second, want: true},
+		"it has reached etcd after loop_wait":      {lastSeen: dcs.DefaultLoopWait + time.Second, want: true},
 	} {
 		var h view.HostView
 		h.PatroniLastLoop = reloaded.Add(c.lastLoop)
@@ -96,8 +95,8 @@ func TestWhichEndpointsPatroniStartedWith(t *testing.T) {
 
 func TestWhetherPatroniSeesTheLeaderKey(t *testing.T) {
 	h := view.HostView{Facts: host.Facts{Clock: viewtest.Now()}}
-	require.True(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{LastSeen: viewtest.Now()}}))
-	require.False(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{Unlocked: true}}), "there is no key")
-	require.False(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{Failsafe: true}}), "it is in failsafe mode")
-	require.False(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{LastSeen: viewtest.Now().Add(-time.Hour)}}), "its main loop hangs")
+	require.True(t, SeesLeaderKey(h, dcs.Report{Member: dcs.Member{LastSeen: viewtest.Now()}}))
+	require.False(t, SeesLeaderKey(h, dcs.Report{Member: dcs.Member{Unlocked: true}}), "there is no key")
+	require.False(t, SeesLeaderKey(h, dcs.Report{Member: dcs.Member{Failsafe: true}}), "it is in failsafe mode")
+	require.False(t, SeesLeaderKey(h, dcs.Report{Member: dcs.Member{LastSeen: viewtest.Now().Add(-time.Hour)}}), "its main loop hangs")
 }

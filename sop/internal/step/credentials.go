@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -41,7 +42,7 @@ func removeCredentials(v view.View, h string) (steps []plan.Step) {
 // go, so they do not decide which steps the plan has.
 func unlessUnknownClient(v view.View, s plan.Step) plan.Step {
 	for _, m := range v.LivingVoters() {
-		s.Also = append(s.Also, v.HostOf(m))
+		s = s.Reading(fact.OtherHosts(v.HostOf(m)))
 	}
 	isNotNeeded := s.Until
 	s.Until = func(v view.View) error {

@@ -171,8 +171,8 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 			if !h.Facts.Files[file].Exists {
 				return nil
 			}
-			probes, someServe := map[string]view.Connection{}, false
-			for _, c := range h.Connections() {
+			probes, someServe := map[string]view.ClientProbe{}, false
+			for _, c := range h.Connections {
 				if c.File == file {
 					probes[c.Endpoint], someServe = c, someServe || c.Outcome == probe.Accepted || c.Denied
 				}

@@ -1,4 +1,4 @@
-package patroni
+package dcs
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ const oldReplica = `{"state": "running", "role": "replica", "server_version": 15
  "patroni": {"version": "3.0.2", "scope": "pg-test"}}`
 
 func TestParseMember(t *testing.T) {
-	m, err := ParseMember([]byte(primary))
+	m, err := parseMember([]byte(primary))
 	require.NoError(t, err)
 	require.Equal(t, Member{State: "running", Role: "primary", Timeline: 3, Written: 50331648, Version: "4.0.7", Scope: "pg-test", Name: "pg-test-1",
 		Started:  time.Date(2026, 1, 2, 15, 4, 5, 678901000, time.UTC),
@@ -31,13 +31,13 @@ func TestParseMember(t *testing.T) {
 	require.True(t, m.Fresh(time.Unix(1767366275, 0), 30*time.Second))
 	require.False(t, m.Fresh(time.Unix(1767366276, 0), 30*time.Second))
 
-	m, err = ParseMember([]byte(oldReplica))
+	m, err = parseMember([]byte(oldReplica))
 	require.NoError(t, err)
 	require.Equal(t, Member{State: "running", Role: "replica", Timeline: 3, Written: 1, Version: "3.0.2", Scope: "pg-test", LastSeen: time.Unix(1767366240, 0),
 		Paused: true, Unlocked: true, Pending: []string{"unknown"}}, m)
 	require.False(t, m.Leads())
 
-	m, err = ParseMember([]byte(`{"state": "running", "role": "master", "patroni": {"version": "2.0.1", "scope": "x"}}`))
+	m, err = parseMember([]byte(`{"state": "running", "role": "master", "patroni": {"version": "2.0.1", "scope": "x"}}`))
 	require.NoError(t, err)
 	require.True(t, m.Leads(), "a primary was called master")
 	require.True(t, m.Fresh(time.Unix(1767366276, 0), 0), "it does not tell")
@@ -45,7 +45,7 @@ func TestParseMember(t *testing.T) {
 	for _, bad := range []string{``, `[]`, `{}`, `{"state": 1}`, `{"state": "running", "role": "primary"}`, `<html>502</html>`,
 		`{"state": "running", "role": "primary", "timeline": -1, "patroni": {"scope": "x"}}`,
 		`{"state": "running", "role": "primary", "dcs_last_seen": 1e300, "patroni": {"scope": "x"}}`} {
-		_, err := ParseMember([]byte(bad))
+		_, err := parseMember([]byte(bad))
 		require.ErrorIs(t, err, ErrReply, bad)
 	}
 }
@@ -104,7 +104,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if m, err := ParseMember(body); err == nil && (m.Scope == "" || m.State == "") {
+		if m, err := parseMember(body); err == nil && (m.Scope == "" || m.State == "") {
 			t.Fatalf("%q gave %+v", body, m)
 		}
 		c, err := ParseCluster(body)
@@ -116,4 +116,9 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%q gave %+v", body, c)
 		}
 	})
+}
+
+func parseMember(body []byte) (Member, error) {
+	report, err := ParseReport(body)
+	return report.Member, err
 }
