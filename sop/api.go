@@ -256,7 +256,7 @@ func KindOf(a Act) ActKind { return plan.KindOf(a) }
 
 // StartMemberStep returns the step that starts the member on a host, and waits until it serves and has
 // caught up. If a run has stopped that member and cannot reach this step, it starts the member anyway.
-// Members that need each other for a quorum must start together: set Abreast in their steps.
+// Members that need each other for a quorum must start together: set InParallel in their steps.
 func StartMemberStep(v View, host string) Step { return procedure.StartMemberStep(v, host) }
 
 // RunName returns the name of a run's directory. The names sort by start time.

@@ -56,7 +56,7 @@ func infrastructure(err error) error {
 	if err == nil {
 		return nil
 	}
-	return failed(fmt.Errorf("%w: %w", view.ErrGround, err))
+	return failed(fmt.Errorf("%w: %w", view.ErrInfrastructure, err))
 }
 
 var verdictStatus = map[result.Verdict]int{

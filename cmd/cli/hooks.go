@@ -48,7 +48,7 @@ func (s *session) openHooks() (h hooks, err error) {
 		if h.mutant, err = runner.MutantNamed(name); err != nil {
 			return h, fmt.Errorf("ETCDRILL_MUTANT: %w", err)
 		}
-		h.mutant.Spoil(s.site)
+		h.mutant.InjectInto(s.site)
 	}
 	// A unix socket at which the run waits at each of its moments.
 	if socket := get("ETCDRILL_GATE"); socket != "" {

@@ -22,7 +22,7 @@ import (
 func (s *session) confineTo(dir string, newHosts []string) (container.Info, error) {
 	lab, err := container.Describe(dir)
 	if err != nil {
-		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", view.ErrGround, s.site.Inventory, dir, err)
+		return lab, fmt.Errorf("%w: inventory %s belongs to the lab in %s (%w): create a new lab with lab:up -kind=container", view.ErrInfrastructure, s.site.Inventory, dir, err)
 	}
 	if s.names, err = interactive.LabAddresses(dir); err != nil {
 		return lab, err

@@ -74,5 +74,5 @@ func (p Program) runInLab(socket string) (int, error) {
 }
 
 func labGone(path, socket string, err error) error {
-	return fmt.Errorf("%w: inventory %s belongs to the lab at %s, which does not answer (%w): create a new lab with lab:up", view.ErrGround, path, socket, err)
+	return fmt.Errorf("%w: inventory %s belongs to the lab at %s, which does not answer (%w): create a new lab with lab:up", view.ErrInfrastructure, path, socket, err)
 }

@@ -31,7 +31,7 @@ func (p Program) query(ctx context.Context, c command.Call, scope view.Scope, sh
 	return failed(show(s, v))
 }
 
-func everything() view.Scope { return view.Scope{AllHosts: true, Hash: true, Disks: true} }
+func everything() view.Scope { return view.Scope{AllHosts: true, Hash: true, DiskLatency: true} }
 
 func (p Program) alarmList(ctx context.Context, c command.Call) error {
 	return p.query(ctx, c, everything(), func(s *session, v view.View) error {

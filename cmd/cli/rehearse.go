@@ -50,7 +50,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 			return failed(err)
 		}
 		if _, err := snapshotfile.ReadSnapshot(snapshot); err != nil {
-			return failed(procedure.Restore{Problem: err.Error()}.Unsound())
+			return failed(procedure.Restore{Problem: err.Error()}.CheckSnapshot())
 		}
 	}
 	v, err := s.observe(ctx, view.Scope{})

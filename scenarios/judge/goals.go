@@ -208,10 +208,10 @@ func RotationGoals(ctx context.Context, ev *Evidence, args []string) ([]Goal, er
 }
 
 // CAPhase returns the phase of a CA rotation, or "" if the command is not one.
-func CAPhase(args []string) view.Stride {
+func CAPhase(args []string) view.CAPhase {
 	for _, w := range args[1:] {
 		if name, value, _ := strings.Cut(strings.TrimLeft(w, "-"), "="); name == "ca" {
-			return view.Stride(value)
+			return view.CAPhase(value)
 		}
 	}
 	return ""

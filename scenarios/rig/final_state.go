@@ -41,7 +41,7 @@ func (r *Rig) Remains(ctx context.Context) (map[string]string, error) {
 		all["member "+v.HostOf(m)] = fmt.Sprintln(m.Name, m.PeerURLs, m.ClientURLs, m.Learner)
 	}
 	all["one cluster"] = fmt.Sprint(v.Admin.ClusterID == v.ClusterID())
-	all["debts"] = strings.Join(v.Admin.Debts, " ")
+	all["debts"] = strings.Join(v.Admin.PendingUpdates, " ")
 	for _, name := range r.Backend.Hosts() {
 		if err := r.remainsOf(ctx, name, all); err != nil {
 			return nil, fmt.Errorf("inspect the final state of %s: %w", name, err)

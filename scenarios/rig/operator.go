@@ -21,9 +21,9 @@ import (
 // An Operator runs procedures on a rig within this process, using the network of the lab's
 // admin host.
 type Operator struct {
-	Site   *observe.Site
-	Runner *engine.Runner
-	Told   []journal.Record // all records of its journal
+	Site    *observe.Site
+	Runner  *engine.Runner
+	Records []journal.Record // all records of its journal
 }
 
 // Operator returns a new Operator. Close its Site when done.
@@ -48,6 +48,6 @@ func (r *Rig) Operator(run string) *Operator {
 		Self: observe.Holder{User: "operator", Host: "admin", BootID: "lab", PID: os.Getpid(), Run: run},
 	}
 	o.Runner = &engine.Runner{Site: o.Site, Run: run, Poll: 50 * time.Millisecond,
-		Journal: journal.JournalFunc(func(rec journal.Record) error { o.Told = append(o.Told, rec); return nil })}
+		Journal: journal.JournalFunc(func(rec journal.Record) error { o.Records = append(o.Records, rec); return nil })}
 	return o
 }

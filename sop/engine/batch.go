@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// runBatch runs consecutive steps of one host that are marked Together as a batch. Most
+// runBatch runs consecutive steps of one host that are marked Batched as a batch. Most
 // actions on a host change one file, and the round trip costs more than the change. A batch
 // has one observation before it and one after it, and sends its changes at once.
 //
@@ -27,7 +27,7 @@ func (r *run) runBatch(ctx context.Context, all []numberedStep, fullAfter bool) 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if !r.isFresh(before, before.Glimpse != nil) {
+	if !r.isFresh(before, before.HostPart != nil) {
 		if err := r.look(ctx, before); err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (r *run) batchScope(all []numberedStep) view.Scope {
 func (r *run) scopeBeforeBatch(all []numberedStep) view.Scope {
 	needs := batchSafeguards(all)
 	if len(needs) == 0 {
-		return fact.Add(r.batchScope(all), fact.Only(batchGlimpse(all, r.view)))
+		return fact.Add(r.batchScope(all), fact.Only(partOfBatch(all, r.view)))
 	}
 	return fact.Add(r.batchScope(all),
 		plan.SafeguardsRead(needs...),
@@ -129,16 +129,16 @@ func (r *run) scopeBeforeBatch(all []numberedStep) view.Scope {
 
 func (r *run) scopeAfterBatch(all, open []numberedStep, full bool) view.Scope {
 	scope := r.batchScope(all)
-	if full && scope.Still {
+	if full && scope.KeepsMembers {
 		return fact.Add(scope, fact.MembersAgain)
 	}
-	return fact.Add(scope, fact.Only(batchGlimpse(open, r.view)))
+	return fact.Add(scope, fact.Only(partOfBatch(open, r.view)))
 }
 
 // batchSize returns how many of the next steps form one batch.
 func batchSize(all []numberedStep) int {
 	joins := func(s numberedStep) bool {
-		return s.Together && s.Host == all[0].Host && plan.TraitsOfAction(s.Act).ChangesHost
+		return s.Batched && s.Host == all[0].Host && plan.TraitsOfAction(s.Act).ChangesHost
 	}
 	n := 1
 	for joins(all[0]) && n < len(all) && joins(all[n]) {
@@ -162,11 +162,11 @@ func batchCondition(all []numberedStep) plan.Condition {
 	return plan.All(untils...)
 }
 
-// batchGlimpse returns what to observe after several actions; nil means the whole host.
-func batchGlimpse(all []numberedStep, v view.View) *view.Glimpse {
-	var sum view.Glimpse
+// partOfBatch returns what to observe after several actions; nil means the whole host.
+func partOfBatch(all []numberedStep, v view.View) *view.HostPart {
+	var sum view.HostPart
 	for _, s := range all {
-		g := observe.StepGlimpse(s.Step, v)
+		g := observe.PartOfStep(s.Step, v)
 		if g == nil {
 			return nil
 		}

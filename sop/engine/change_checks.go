@@ -185,7 +185,7 @@ func isCausedByChange(v view.View, name string, c statedir.Change, down error) b
 
 // isExitOn reports whether an error says that etcd exits on a host.
 func isExitOn(name string, err error) bool {
-	falling, exits := errors.AsType[*guard.Falling](err)
+	falling, exits := errors.AsType[*guard.CrashLoop](err)
 	return exits && falling.Host == name
 }
 

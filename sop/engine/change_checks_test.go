@@ -50,8 +50,8 @@ func TestIsCausedByChange(t *testing.T) {
 		{"its host is down too", Voters(3).Silent(C).CutSSH(C).View(), errStub, false},
 		{"another voter is down too", Voters(5).Silent(C).Stop(B).View(), errStub, false},
 		{"the others have no quorum", Voters(3).Silent(C).Unconfirmed().View(), errStub, false},
-		{"it exits while another voter is down", Voters(3).Stop(B, C).View(), &guard.Falling{Host: C}, true},
-		{"another member exits", Voters(3).Stop(B, C).View(), &guard.Falling{Host: B}, false},
+		{"it exits while another voter is down", Voters(3).Stop(B, C).View(), &guard.CrashLoop{Host: C}, true},
+		{"another member exits", Voters(3).Stop(B, C).View(), &guard.CrashLoop{Host: B}, false},
 	} {
 		t.Run(c.situation, func(t *testing.T) { require.Equal(t, c.want, isCausedByChange(c.view, C, changeOnC(), c.down)) })
 	}
@@ -60,7 +60,7 @@ func TestIsCausedByChange(t *testing.T) {
 const editedSince = config.ConfPath + " has been edited since"
 
 func TestRollBackIfDown(t *testing.T) {
-	exits, down := &guard.Falling{Host: C}, Voters(3).Stop(C).View()
+	exits, down := &guard.CrashLoop{Host: C}, Voters(3).Stop(C).View()
 	rollBack := func(ctx context.Context, r *stubRun, failed error) error {
 		_, err := r.changes().rollBackIfDown(ctx, C, r.view, failed)
 		return err

@@ -66,7 +66,7 @@ func TestClosedClientPorts(t *testing.T) {
 }
 
 func TestPendingUpdatesThatRemain(t *testing.T) {
-	owed := OnAdminHost(func(a *view.AdminView) { a.Debts = []string{C} })
+	owed := OnAdminHost(func(a *view.AdminView) { a.PendingUpdates = []string{C} })
 	row := Rows(t, func(v view.View) bool { return slices.Contains(PendingUpdates(v), C) })
 	row("its lists are up to date", Voters(3).Edit(owed), false)
 	row("its configuration lists a removed member", Voters(3).Edit(owed).Unlist(B).NotInInventory(B), true)

@@ -27,7 +27,7 @@ func effectsOf(p plan.Plan) PlanEffects {
 	e := PlanEffects{confirmed: p.Consent != nil, noCluster: p.NoCluster, clearance: *plan.ClearanceOf(&p)}
 	for _, s := range p.Steps() {
 		switch t := plan.TraitsOfAction(s.Act); {
-		case t.FoundsCluster:
+		case t.CreatesCluster:
 			e.createsCluster = true
 		case t.Kind == plan.ActSaveSnapshot:
 			e.backsUp = true
@@ -141,7 +141,7 @@ func (e PlanEffects) copySafeguards(t plan.ActionTraits) []plan.Safeguard {
 // leadsToNewCluster reports whether an action prepares a new cluster, or forgets a host so that one can be built.
 func (e PlanEffects) leadsToNewCluster(t plan.ActionTraits) bool {
 	forgetsHost := t.Kind == plan.ActRemoveFromInventory && e.noCluster
-	return t.FoundsCluster || forgetsHost
+	return t.CreatesCluster || forgetsHost
 }
 
 // risksQuorum reports whether an action takes a working voter from a cluster that has to go on serving.

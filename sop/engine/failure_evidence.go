@@ -18,7 +18,7 @@ import (
 
 // withMemberLog adds to the error of a wait what the member on a host has logged, if it does not serve.
 func (w waiter) withMemberLog(ctx context.Context, v view.View, name string, failed error) error {
-	falling, exits := errors.AsType[*guard.Falling](failed)
+	falling, exits := errors.AsType[*guard.CrashLoop](failed)
 	if exits {
 		name = falling.Host
 	}

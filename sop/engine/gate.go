@@ -132,7 +132,7 @@ func (r *run) probeRemainingVoters(ctx context.Context, steps []numberedStep) er
 	if !costsVote {
 		return nil
 	}
-	parting := append(slices.Clone(r.plan.Parting), name)
+	parting := append(slices.Clone(r.plan.Leaving), name)
 	return r.probeVoters(ctx, r.view, parting, func(why string) { _ = r.recordWait(s, why) })
 }
 

@@ -173,7 +173,7 @@ func TestLockLostWhileWaiting(t *testing.T) {
 		g.UpWith()
 		op := g.Operator()
 		asked, waited := 0, false
-		slow := plan.Safeguard{Name: "slow", Passing: plan.Electing, Holds: func(view.View) error {
+		slow := plan.Safeguard{Name: "slow", WaitsUpTo: plan.Electing, Holds: func(view.View) error {
 			if asked++; asked != 3 { // calls: before the first change, before the step, before its change
 				return nil
 			}

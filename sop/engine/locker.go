@@ -34,7 +34,7 @@ func (lk locker) take(ctx context.Context, pl plan.Plan, v view.View) error {
 	if pl.NoCluster || !hasQuorum || hasAlarm {
 		return nil
 	}
-	if err := lk.probeVoters(ctx, v, pl.Parting, waiting); err != nil {
+	if err := lk.probeVoters(ctx, v, pl.Leaving, waiting); err != nil {
 		releaseLock(ctx, lk.observer)
 		return err
 	}

@@ -79,7 +79,7 @@ func (w waiter) refuseFirewalls(ctx context.Context, v view.View, joining []stri
 // rejects connections could not be distinguished from a port without a listener.
 func (w waiter) withFirewallAdvice(ctx context.Context, v view.View, name string, failed error) error {
 	m, _ := v.At(name)
-	_, exits := errors.AsType[*guard.Falling](failed)
+	_, exits := errors.AsType[*guard.CrashLoop](failed)
 	if !m.Learner || exits || !v.HasEtcdProcess(name) {
 		return failed
 	}

@@ -39,7 +39,7 @@ func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 				continue
 			}
 			pl.ReadOnly = false
-			steps[j].Together = false                             // it has a timeout of its own
+			steps[j].Batched = false                              // it has a timeout of its own
 			steps[j].Host = cmp.Or(plan.HostOfAct(s.Act), s.Host) // the gate observes the host of the step
 			if s.Until(v) == nil {
 				continue

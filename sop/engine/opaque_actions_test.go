@@ -88,7 +88,7 @@ func TestPlanOfOpaqueActions(t *testing.T) {
 	}, pl.WarningTexts())
 	require.False(t, pl.ReadOnly, "it takes the lock")
 	require.Equal(t, viewtest.B, pl.Steps()[0].Host)
-	require.False(t, pl.Steps()[0].Together)
+	require.False(t, pl.Steps()[0].Batched)
 
 	invalid := acts{commandOn(viewtest.B), commandOn("", "true"), plan.CallEtcd{Summary: "nothing"}, plan.CallEtcd{Func: call.Func}}
 	for _, a := range invalid {

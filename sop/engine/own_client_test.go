@@ -72,9 +72,9 @@ func TestRotationReturnsFromACAThatPatroniRejects(t *testing.T) {
 			return !pki.SignedBy([]byte(m.Text(config.ServerCertPath)), []byte(oldCA))
 		})
 		g.Trusting()
-		g.Refused(g.Operator(), procedure.RotateAuthority{Stride: view.Sign}, "clients-accepted")
+		g.Refused(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}, "clients-accepted")
 
-		abandon := procedure.RotateAuthority{Stride: view.Abandon}
+		abandon := procedure.RotateAuthority{Phase: view.Abandon}
 		old, next := string(g.PKI())+"/ca/old", string(g.PKI())+"/ca/next"
 		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Hint.String(), "mv "+old+" "+next)
 		require.NoError(t, os.Rename(old, next))
@@ -92,7 +92,7 @@ func TestNextCAWithTheSameKeyCanBeAbandoned(t *testing.T) {
 		ca, err := g.PKI().Load()
 		require.NoError(t, err)
 		require.NoError(t, g.PKI().SaveNext(ca))
-		_, _, err = g.Operator().Runner.Explain(g.T.Context(), procedure.RotateAuthority{Stride: view.Abandon})
+		_, _, err = g.Operator().Runner.Explain(g.T.Context(), procedure.RotateAuthority{Phase: view.Abandon})
 		require.NoError(t, err)
 	})
 }
@@ -166,7 +166,7 @@ func supplyCAWithoutKeyUsage(g *fake.Rig) {
 func TestFlawedCAIsNamedBeforeTheFirstChange(t *testing.T) {
 	testenv.Slow(t)
 	const flaw = `the CA "company-ca" in files/pki/ca/next/ca.crt has no keyUsage`
-	trust := procedure.RotateAuthority{Stride: view.Trust}
+	trust := procedure.RotateAuthority{Phase: view.Trust}
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
 		supplyCAWithoutKeyUsage(g)
@@ -192,7 +192,7 @@ func TestFlawedCAIsNamedBeforeTheFirstChange(t *testing.T) {
 		require.Contains(t, op.Transcript(), flaw)
 
 		strictOn = fake.PgHosts[0] // an upgrade between the phases
-		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Stride: view.Sign}, "certificate-strict")
+		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}, "certificate-strict")
 		require.Contains(t, r.Hint.String(), "-ca=abandon")
 		g.RotationPhase(view.Abandon)
 	})

@@ -89,9 +89,9 @@ func groupSize(all []numberedStep) int {
 		if isPrecaution(s) || isPrecaution(all[0]) {
 			return isPrecaution(s) != isPrecaution(all[0])
 		}
-		return s.Abreast != all[0].Abreast ||
+		return s.InParallel != all[0].InParallel ||
 			inClusterLane(s.Step) != inClusterLane(all[0].Step) ||
-			(!s.Abreast && isForPostgres(s) != isForPostgres(all[0]))
+			(!s.InParallel && isForPostgres(s) != isForPostgres(all[0]))
 	}
 	if n := slices.IndexFunc(all, differs); n >= 0 {
 		return n
@@ -102,7 +102,7 @@ func groupSize(all []numberedStep) int {
 // runGroup runs steps that are scheduled in the same way. Lanes check no changes, so those are checked first.
 func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 	first := group[0].Step
-	if first.Abreast || isForPostgres(group[0]) {
+	if first.InParallel || isForPostgres(group[0]) {
 		if err := r.finishChanges(ctx); err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 	switch {
 	case isPrecaution(group[0]):
 		return r.runPrecautions(ctx, group)
-	case first.Abreast:
+	case first.InParallel:
 		if err := r.compareBetweenMembers(ctx, group); err != nil {
 			return err
 		}

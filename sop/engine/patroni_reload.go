@@ -116,7 +116,7 @@ func recordReload(s *observe.Observer, a plan.TellPatroni, v view.View, hasWorke
 	h := v.HostOrZero(a.Host)
 	pg, _ := v.Wanted.PostgresOn(a.Host)
 	was := health.PostgresState(v, pg.Cluster)
-	reload := view.PatroniRecord{Told: s.Now().UTC(), Leader: was.Leader, Timeline: was.Timeline}
+	reload := view.PatroniRecord{ReloadedAt: s.Now().UTC(), Leader: was.Leader, Timeline: was.Timeline}
 	if hasWorked {
 		sum := sha256.Sum256(h.Facts.Files[h.PatroniClient().Path].Content)
 		reload.Sum = hex.EncodeToString(sum[:])

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// A pending update (AdminView.Debts) is a host whose endpoint lists could not be updated
+// A pending update (AdminView.PendingUpdates) is a host whose endpoint lists could not be updated
 // when the voters changed.
 
 // recordPendingUpdates drops the pending updates that are done. If p changes the voters, it records
@@ -37,7 +37,7 @@ func recordPendingUpdates(s *observe.Observer, p plan.Procedure, v view.View) er
 	}
 	slices.Sort(pending)
 	pending = slices.Compact(pending)
-	if slices.Equal(pending, v.Admin.Debts) {
+	if slices.Equal(pending, v.Admin.PendingUpdates) {
 		return nil
 	}
 	if len(pending) == 0 {
@@ -52,11 +52,11 @@ func recordPendingUpdates(s *observe.Observer, p plan.Procedure, v view.View) er
 // PendingUpdates returns the recorded hosts that still belong to the cluster or its
 // clients, and that are not known to be up to date.
 func PendingUpdates(v view.View) []string {
-	if !v.Exists() || len(v.Admin.Debts) == 0 {
+	if !v.Exists() || len(v.Admin.PendingUpdates) == 0 {
 		return nil
 	}
 	hosts, steps := plan.EndpointListHosts(v), step.UpdateEndpoints(v, plan.EndpointChange{}).Steps()
-	return slices.DeleteFunc(slices.Clone(v.Admin.Debts), func(name string) bool {
+	return slices.DeleteFunc(slices.Clone(v.Admin.PendingUpdates), func(name string) bool {
 		if !slices.Contains(hosts, name) {
 			return true
 		}
@@ -75,7 +75,7 @@ func wasInspected(v view.View, name string) bool {
 // and that must be edited by hand. The file may list only members that were removed by runs
 // from this admin host.
 func NeedsManualEdit(v view.View, name string) bool {
-	v.Admin.Debts = append(slices.Clone(v.Admin.Debts), name)
+	v.Admin.PendingUpdates = append(slices.Clone(v.Admin.PendingUpdates), name)
 	return slices.ContainsFunc(append(plan.PatronictlFiles(name), plan.FoundClientFiles(v.HostOrZero(name))...), func(a plan.Refresh) bool {
 		s, _ := plan.ListStatusOf(v, a)
 		return s == plan.ListNotEditable

@@ -95,7 +95,7 @@ func TestNoActionEndsTheQuorum(t *testing.T) {
 }
 
 func onlyInParallel(index int) func(*plan.Plan) {
-	return func(p *plan.Plan) { p.Stages[0].Steps[index].Abreast = true }
+	return func(p *plan.Plan) { p.Stages[0].Steps[index].InParallel = true }
 }
 
 func firstStepIsDone(p *plan.Plan) { p.Stages[0].Steps[0].Until = func(view.View) error { return nil } }

@@ -36,7 +36,7 @@ func (r rollback) forget(name string) {
 func (r rollback) undo(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	r.forget(name)
 	if r.observer.Run().Lock.Load() == nil { // see changeTracker.resume
-		locking := plan.Plan{Parting: []string{name}, NoCluster: !v.Linear && isDownForChange(v, name, c)}
+		locking := plan.Plan{Leaving: []string{name}, NoCluster: !v.Linear && isDownForChange(v, name, c)}
 		if err := (locker{r.waiter}).take(ctx, locking, v); err != nil {
 			return v, err
 		}

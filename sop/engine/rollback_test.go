@@ -182,7 +182,7 @@ func (p writeTLSFiles) Plan(v view.View) (plan.Plan, error) {
 			}
 			return guard.HasContent(h, w.Path, w.Content)(v)
 		}
-		steps = append(steps, plan.Step{ID: plan.StepWriteCert, Title: "write", Host: h, Until: isWritten, Together: true,
+		steps = append(steps, plan.Step{ID: plan.StepWriteCert, Title: "write", Host: h, Until: isWritten, Batched: true,
 			Act: plan.On{Host: h, Act: w}})
 	}
 	return plan.Plan{Stages: []plan.Stage{{Title: h, Steps: steps}}}, nil

@@ -62,7 +62,7 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 		Files:             traits.Files,
 		Waived:            r.Waive,
 		Recovers:          traits.Recovers,
-		Founds:            traits.Founds,
+		CreatesCluster:    traits.CreatesCluster,
 		Restores:          traits.Restores,
 		ReadsPostgresData: traits.PausesPatroni,
 		FailedAttempts:    r.attemptsThatFailed(),

@@ -85,7 +85,7 @@ func (sc safeguardChecker) holdsOrIsWaived(s plan.Safeguard) plan.Condition {
 // waitFor polls what one safeguard reads.
 func (sc safeguardChecker) waitFor(ctx context.Context, s plan.Safeguard, v view.View, name string) (view.View, error) {
 	rec := journal.Record{Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}
-	timeout := sc.limitTimeout(sc.observer.Deadlines[s.Passing])
+	timeout := sc.limitTimeout(sc.observer.Deadlines[s.WaitsUpTo])
 	fresh, err := sc.waitUntil(ctx, rec, sc.holdsOrIsWaived(s), timeout, sc.scope(about(sc.plan, name), plan.SafeguardsRead(s)), v)
 	return view.WithCostlyFields(fresh, v), err
 }

@@ -56,7 +56,7 @@ func TestRefusalNamesEveryMissingWaiver(t *testing.T) {
 		}}
 	}
 	waits := onHosts("slow", "a", "b", "c")
-	waits.Passing = plan.Electing
+	waits.WaitsUpTo = plan.Electing
 	holds := plan.Safeguard{Name: "fine", Risk: "none", Holds: func(view.View) error { return nil }}
 	change := plan.Step{Act: plan.TellPatroni{Host: fake.Hosts[0]}, Needs: []plan.Safeguard{onOneHost("first", "a")}}
 	change.Until = func(view.View) error { return errors.New("not done") }

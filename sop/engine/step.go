@@ -110,14 +110,14 @@ func (r *run) slowHostsAnswer(s numberedStep) plan.Condition {
 // runWait runs a step that has no action.
 func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, began time.Time) error {
 	until := s.Until
-	if s.Nudge {
+	if s.NeedsWrites {
 		until = r.withPeriodicWrites(ctx, until)
 	}
-	if s.Rest > 0 {
-		until = plan.AnyOf(until, r.idleFor(s.Rest))
+	if s.Soak > 0 {
+		until = plan.AnyOf(until, r.idleFor(s.Soak))
 	}
 	until = plan.All(r.slowHostsAnswer(s), until)
-	scope = fact.Add(scope, fact.If(s.Etcd && scope.Glimpse != nil, fact.MostlyMembers))
+	scope = fact.Add(scope, fact.If(s.WaitsForEtcd && scope.HostPart != nil, fact.MostlyMembers))
 	err := r.await(ctx, s.rec, until, r.limitTimeout(r.timeoutOf(s)), scope)
 	switch {
 	case err == nil:

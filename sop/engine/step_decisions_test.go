@@ -54,7 +54,7 @@ func TestDecideRetry(t *testing.T) {
 func batchOf(untils ...plan.Condition) (batch []numberedStep) {
 	for i, until := range untils {
 		s := stepOf(onC(host.MakeDir{Path: fmt.Sprint("/dir", i)}))
-		s.Until, s.Together = until, true
+		s.Until, s.Batched = until, true
 		batch = append(batch, numberedStep{Step: s})
 	}
 	return batch
@@ -91,9 +91,9 @@ func TestBatchWaitsForEachEffect(t *testing.T) {
 func TestStepBeginsWithAPartialObservation(t *testing.T) {
 	r := newStubRun(t, Voters(3).View())
 	mkdir := stepOf(onC(host.MakeDir{Path: DataDir}))
-	require.NotNil(t, r.scopesOf(mkdir).before.Glimpse)
+	require.NotNil(t, r.scopesOf(mkdir).before.HostPart)
 	require.False(t, r.scopesOf(mkdir.Reading(fact.OtherHosts(B))).partly, "it reads another host")
-	require.Nil(t, r.scopesOf(mkdir.Reading(fact.Ports)).before.Glimpse, "it reads the ports")
+	require.Nil(t, r.scopesOf(mkdir.Reading(fact.Ports)).before.HostPart, "it reads the ports")
 }
 
 func TestWhenAStepObservesAgain(t *testing.T) {
@@ -234,7 +234,7 @@ func TestNoChangeStartsAtTheLimit(t *testing.T) {
 
 func TestSafeguardsThatFailInTurnEndInARefusal(t *testing.T) {
 	checks := 0
-	flapping := plan.Safeguard{Name: safeguard.OneCluster, Passing: plan.Electing, Holds: func(view.View) error {
+	flapping := plan.Safeguard{Name: safeguard.OneCluster, WaitsUpTo: plan.Electing, Holds: func(view.View) error {
 		checks++
 		if checks%2 == 1 { // the check fails, and the wait succeeds
 			return errStub
@@ -306,7 +306,7 @@ func TestLinksAreProbedAgainAfterAWaitForAChangeOfMembers(t *testing.T) {
 	questions := func(a plan.Act) int {
 		r := newStubRun(t, Voters(3).Edit(func(v *view.View) { v.Taken = Now().Add(-time.Second) }).View())
 		s := stepOf(a)
-		s.Needs = []plan.Safeguard{{Name: safeguard.LearnerAlive, Passing: plan.Electing, Holds: notDone}}
+		s.Needs = []plan.Safeguard{{Name: safeguard.LearnerAlive, WaitsUpTo: plan.Electing, Holds: notDone}}
 		r.setPlan(planOf(s))
 		require.ErrorIs(t, r.guardFirstChange(t.Context()), plan.ErrRefused)
 		return r.hosts[A].questions

@@ -22,11 +22,11 @@ type stepScopes struct {
 // scopesOf returns the union of what a step, its safeguards and its action have declared.
 func (r *run) scopesOf(s plan.Step) stepScopes {
 	own := fact.Scope(plan.StepReads(s))
-	part := observe.StepGlimpse(s, r.view)
+	part := observe.PartOfStep(s, r.view)
 	ofAction := r.actionScope(s, own)
 	ofSafeguards := safeguardScope(s, own, ofAction)
 
-	partly := part != nil && len(s.Needs) == 0 && len(own.Also) == 0
+	partly := part != nil && len(s.Needs) == 0 && len(own.OtherHosts) == 0
 	needsWholeHost := !partly || fact.NeedsWholeHost(ofSafeguards)
 	return stepScopes{
 		before: fact.Add(ofSafeguards, fact.Only(part), fact.If(needsWholeHost, fact.WholeHost)),
@@ -40,7 +40,7 @@ func (r *run) actionScope(s plan.Step, own view.Scope) view.Scope {
 	traits := plan.TraitsOfAction(s.Act)
 	scope := r.scope(
 		about(r.plan, s.Host),
-		fact.OtherHosts(own.Also...),
+		fact.OtherHosts(own.OtherHosts...),
 		fact.If(traits.FilesOnly || waitsInLane(s), fact.MembersAsBefore),
 		fact.If(traits.InstallsPrograms, fact.Ports),
 	)
@@ -57,7 +57,7 @@ func safeguardScope(s plan.Step, own, ofAction view.Scope) view.Scope {
 	return fact.Add(scope,
 		fact.MemberHosts,
 		fact.If(traits.AddsMember, fact.PeerLinks),
-		fact.If(len(scope.Also) == 0, fact.OfOthersOnly(own.Glimpse)),
+		fact.If(len(scope.OtherHosts) == 0, fact.OfOthersOnly(own.HostPart)),
 	)
 }
 
@@ -83,7 +83,7 @@ func seemsDone(s plan.Step, v view.View) bool { return s.Until(v) == nil }
 // confirmMembers observes a scope, unless both it and the member list are fresh.
 func (r *run) confirmMembers(ctx context.Context, scope view.Scope, isRetry bool) error {
 	hasFreshMembers := r.isAfterLastChange(r.view.MembersQueriedAt)
-	if !isRetry && hasFreshMembers && r.isFresh(scope, scope.Glimpse != nil) {
+	if !isRetry && hasFreshMembers && r.isFresh(scope, scope.HostPart != nil) {
 		return nil
 	}
 	return r.look(ctx, scope)
@@ -122,7 +122,7 @@ func (r *run) isFresh(scope view.Scope, partly bool) bool {
 	if scope.Host != "" && isOutdated(scope.Host) {
 		return false
 	}
-	return !slices.ContainsFunc(scope.Also, isOutdated)
+	return !slices.ContainsFunc(scope.OtherHosts, isOutdated)
 }
 
 // nextHasSafeguards reports whether the run comes to a step that observes all of a host for its
@@ -143,7 +143,7 @@ func nextHasSafeguards(all []numberedStep, name string, v view.View) bool {
 func needsOnlyBasicView(s plan.Step) bool {
 	reads := fact.Scope(plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
 	readsOthers := len(s.OtherHosts()) > 0 || plan.TraitsOfAction(s.Act).ChangesMembership
-	return !fact.IsCostly(reads) && !readsOthers && s.Rest == 0
+	return !fact.IsCostly(reads) && !readsOthers && s.Soak == 0
 }
 
 // look replaces the run's view by a new observation.

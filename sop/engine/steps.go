@@ -43,7 +43,7 @@ func numberSteps(pl plan.Plan) [][]numberedStep {
 			n++
 			rec := journal.Record{
 				Step: n, Of: of, Stage: stage.Title,
-				StepID: s.ID, Title: s.Title, Host: s.Host, Etcd: s.Etcd,
+				StepID: s.ID, Title: s.Title, Host: s.Host, Etcd: s.WaitsForEtcd,
 			}
 			stages[i] = append(stages[i], numberedStep{s, rec})
 		}

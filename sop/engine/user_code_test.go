@@ -37,7 +37,7 @@ func (p faultyProcedure) Plan(view.View) (plan.Plan, error) {
 	}
 	s := plan.Step{
 		ID: plan.StepWaitMember, Title: "wait", Host: fake.Hosts[0],
-		Until: until, Patience: plan.Electing, Abreast: p.isParallel,
+		Until: until, Patience: plan.Electing, InParallel: p.isParallel,
 	}
 	return plan.Plan{
 		Needs:  []plan.Safeguard{{Name: "mine", Holds: holds}},

@@ -114,7 +114,7 @@ func (w waiter) pollDelay(scope view.Scope, late, took time.Duration) time.Durat
 		took = 0 // pollScope spares the host
 	}
 	rest := max(w.Poll, min(max(took, late/20), maxPollDelay))
-	if len(scope.Also) > 0 {
+	if len(scope.OtherHosts) > 0 {
 		rest = max(rest, manyHostsPollDelay)
 	}
 	return rest

@@ -92,7 +92,7 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 		a.UnfinishedRun = history.Unfinished()
 	}
 	a.Connections = s.localAddrs()
-	a.Debts = state.ReadPendingUpdates()
+	a.PendingUpdates = state.ReadPendingUpdates()
 	a.RecordedClientHosts = state.ReadClientHosts()
 	a.RecordedAddresses = state.ReadAddressChanges()
 	if a.Behind = last.Behind; scope.AllHosts && scope.Trust {

@@ -49,8 +49,8 @@ func (s *Observer) observeCerts(ctx context.Context, v *view.View, scope view.Sc
 		certFiles := q.Files
 		// A path that was edited under a running member may name another certificate's key.
 		wasEdited := scope.ProbesLinks && v.ChangedSinceStart(h.Name, v.LayoutOn(h.Name).Conf)
-		isGiven := a.External && !v.HasOwnTLSFiles(h.Name) && scope.Reach
-		needsKeys := v.Recovering || v.IsRebuilt(h.Name) || scope.Serving || wasEdited || isGiven
+		isGiven := a.External && !v.HasOwnTLSFiles(h.Name) && scope.PeerPorts
+		needsKeys := v.Recovering || v.IsRebuilt(h.Name) || scope.ServedCerts || wasEdited || isGiven
 		var keys []string
 		for _, p := range pairs {
 			sum := h.Facts.Sums[p.Key]

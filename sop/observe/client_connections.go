@@ -10,16 +10,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// probeConnections probes the clients against every URL that their lists may get, for Scope.Reach and
-// Scope.Shake. It leaves out the login, which costs a member 50 ms.
+// probeConnections probes the clients against every URL that their lists may get, for Scope.PeerPorts and
+// Scope.Handshakes. It leaves out the login, which costs a member 50 ms.
 func (s *Observer) probeConnections(ctx context.Context, v *view.View, scope view.Scope) {
-	if !scope.Reach && !scope.Shake {
+	if !scope.PeerPorts && !scope.Handshakes {
 		return
 	}
 	var inScope []*view.HostView
 	for i, h := range v.Hosts {
-		isNew := scope.Reach && (!h.Taken.Before(v.Taken) || scope.Fill && !h.ConnectionsWork())
-		if h.Reachable() && (isNew || scope.Shake && h.Name == scope.Host) {
+		isNew := scope.PeerPorts && (!h.Taken.Before(v.Taken) || scope.OnlyMissing && !h.ConnectionsWork())
+		if h.Reachable() && (isNew || scope.Handshakes && h.Name == scope.Host) {
 			inScope = append(inScope, &v.Hosts[i])
 		}
 	}

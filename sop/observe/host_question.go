@@ -24,7 +24,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	if (scope.Auth || v.RootPassword() != "") && slices.Contains(q.Dirs, config.ConfDir) {
 		q.Sums = append(q.Sums, config.PassPath)
 	}
-	if scope.Trust || s.run.Founds { // a rebuild judges the clients by their certificates
+	if scope.Trust || s.run.CreatesCluster { // a rebuild judges the clients by their certificates
 		addTrustQueries(&q, known)
 	}
 	askClientPorts(&q, v, spec, scope)
@@ -39,7 +39,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	mayDifferFromPackage := s.run.TargetVersion != "" || v.Wanted.BinaryFrom != "" || scope.ProbesLinks
 	q.EtcdPackage = scope.AllHosts && mayDifferFromPackage
 	q.Globs = append(q.Globs, v.ToolsGlob(spec.Name))
-	if scope.Reach || scope.ProbesLinks {
+	if scope.PeerPorts || scope.ProbesLinks {
 		askPeerPorts(&q, v, spec, scope)
 	}
 	s.askAboutSilentMembers(&q, v, last, spec.Name)
@@ -68,7 +68,7 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 		q.Ports = withPorts(q.Ports, v.RolloutClientPorts(spec.Name), v.RolloutPeerPorts(spec.Name))
 		q.Addrs, q.System = true, true
 	}
-	if scope.Trust || slices.Contains(scope.Also, spec.Name) { // expensive: the kernel scans a table whose size grows with its memory
+	if scope.Trust || slices.Contains(scope.OtherHosts, spec.Name) { // expensive: the kernel scans a table whose size grows with its memory
 		q.Callers = withPorts([]int{spec.ClientPort}, v.RolloutClientPorts(spec.Name))
 	}
 	if spec.DataDir == view.KubeadmDataDir {
@@ -106,7 +106,7 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 		q.Globs = append(q.Globs, guard.SnapshotFilePattern(spec))
 	}
 	q.Globs = slices.Concat(q.Globs, walGlobs(spec), []string{view.BackendPath(spec.DataDir)})
-	if scope.Logs {
+	if scope.RaftLogs {
 		q.Dirs = append(q.Dirs, view.ReplayDir(spec))
 	}
 }
@@ -123,7 +123,7 @@ func askClientPorts(q *host.Question, v view.View, spec inventory.Host, scope vi
 		q.Search = host.Search{Paths: searchedForEndpoints, Words: old}
 	}
 	for _, h := range v.Wanted.Hosts {
-		if in := view.InstallationOn(v, h.Name); scope.Reach && in.ClientURL != in.Wanted.ClientURL {
+		if in := view.InstallationOn(v, h.Name); scope.PeerPorts && in.ClientURL != in.Wanted.ClientURL {
 			q.Dial = append(q.Dial, view.WithoutScheme(in.ClientURL), view.WithoutScheme(in.Wanted.ClientURL))
 		}
 	}

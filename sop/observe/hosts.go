@@ -48,7 +48,7 @@ func clientsToObserve(v view.View, scope view.Scope) []string {
 	if focus == nil || (scope.AllHosts && !scope.NoClients) {
 		return v.Wanted.Clients()
 	}
-	return slices.DeleteFunc(append([]string{scope.Host}, scope.Also...), func(name string) bool {
+	return slices.DeleteFunc(append([]string{scope.Host}, scope.OtherHosts...), func(name string) bool {
 		_, isKnown := focus.Site.Host(name)
 		return !isKnown
 	})
@@ -70,8 +70,8 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 		in.result.Problem = problemText(last.failure)
 		return in.result
 	}
-	if glimpsed, isEnough := in.glimpse(ctx); isEnough {
-		return glimpsed
+	if partial, isEnough := in.readPart(ctx); isEnough {
+		return partial
 	}
 	in.result.Taken = s.Now()
 	conn, err := s.HostConn(spec)
@@ -102,10 +102,10 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 	if q.Etcd != "" {
 		in.findListenAddress(limited)
 	}
-	if in.scope.Reach && !in.isOnlyClient {
+	if in.scope.PeerPorts && !in.isOnlyClient {
 		readPackageVersions(limited, v, conn, &in.result.Facts)
 	}
-	if in.scope.Logs && !in.isOnlyClient {
+	if in.scope.RaftLogs && !in.isOnlyClient {
 		in.result.Log, in.result.LogProblem = s.readRaftLog(ctx, conn, spec, in.result.Facts)
 	}
 	withClients := findClients(limited, conn, in.result, v, in.scope, in.last)
@@ -115,8 +115,8 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 
 func (s *Observer) newInspection(v view.View, spec inventory.Host, scope view.Scope) *inspection {
 	last := s.LastObservation()
-	if scope.LogHost == spec.Name && !view.ReportOn(last, spec.Name).Answers() {
-		scope.Logs = true
+	if scope.RaftLogHost == spec.Name && !view.ReportOn(last, spec.Name).Answers() {
+		scope.RaftLogs = true
 	}
 	in := &inspection{
 		observation:  observation{Observer: s, scope: scope, last: last, v: v},
@@ -231,7 +231,7 @@ func MissingWithoutRoot(v view.View) (all []advice.Note) {
 // scopeIncludes reports whether an observation with this scope includes a host.
 func scopeIncludes(s view.Scope, name string, client bool) bool {
 	isSkipped := client && s.NoClients
-	return (s.AllHosts && !isSkipped) || s.Host == name || slices.Contains(s.Also, name)
+	return (s.AllHosts && !isSkipped) || s.Host == name || slices.Contains(s.OtherHosts, name)
 }
 
 // failedHost returns the view of a host on which a query has failed. It keeps only the installation.

@@ -77,7 +77,7 @@ func (s *Observer) fillInventory(ctx context.Context, v *view.View, scope view.S
 		v.Newcomers, least = append(v.Newcomers, h.Host), max(least, h.Seq+1)
 		addInventoryFindings(&v.Inventory, h.errors)
 	}
-	if scope.Write && v.Inventory.Edit == "edit" {
+	if scope.InventoryWritable && v.Inventory.Edit == "edit" {
 		for _, path := range loaded.Inventory.FilesOf(s.Group) {
 			if err := inventory.CheckWritable(path); err != nil {
 				v.Inventory.Unwrites = err.Error()

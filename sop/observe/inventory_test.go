@@ -278,7 +278,7 @@ func BenchmarkStatus(b *testing.B) {
 			g.Must(g.Create())
 			b.ReportAllocs()
 			for b.Loop() {
-				v, err := withManyClients(g, n, func() error { return host.ErrUnreachable }).Site.Observe(b.Context(), view.Scope{AllHosts: true, Hash: true, Disks: true})
+				v, err := withManyClients(g, n, func() error { return host.ErrUnreachable }).Site.Observe(b.Context(), view.Scope{AllHosts: true, Hash: true, DiskLatency: true})
 				require.NoError(b, err)
 				require.True(b, v.Exists())
 				require.Contains(b, report.ReportOf(v).Text(), "db0a")

@@ -51,12 +51,12 @@ func TestSlowDisksAreTold(t *testing.T) {
 		require.Contains(g.T, op.Transcript(), "slow disk")
 		require.Contains(g.T, op.Transcript(), "64ms")
 
-		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true, Disks: true})
+		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true, DiskLatency: true})
 		require.NoError(g.T, err)
 		require.Contains(g.T, report.ReportOf(v).Text(), "- slow disk on ")
 
 		c.Fsync[c.Voters()[0]] = 32 * time.Millisecond
-		v, err = g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true, Disks: true})
+		v, err = g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true, DiskLatency: true})
 		require.NoError(g.T, err)
 		require.Equal(g.T, 1, strings.Count(report.ReportOf(v).Text(), "- slow disk on "), "hosts share one note")
 	})

@@ -68,7 +68,7 @@ func (s *Observer) queryMembers(ctx context.Context, targets []memberTarget, sco
 func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Scope) {
 	// Older releases give their status and their members to anybody, so only a request for root shows a missing login.
 	user := scope.AllHosts && (s.Login().User != "" || v.ObservedAuth.Enabled)
-	if !scope.Hash && !scope.Who && !user && !scope.Disks && !scope.Stored && !scope.Compacted && !scope.Serving && !scope.Auth {
+	if !scope.Hash && !scope.Dependents && !user && !scope.DiskLatency && !scope.StoredMembers && !scope.Compacted && !scope.ServedCerts && !scope.Auth {
 		return
 	}
 	var voters []*view.Look
@@ -84,7 +84,7 @@ func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Sc
 	}
 	wg.Wait()
 	voters = slices.DeleteFunc(voters, func(l *view.Look) bool { return !v.IsOwnAnswer(*l) })
-	if scope.Auth || scope.Who && v.ObservedAuth.Enabled { // use the first voter that responds
+	if scope.Auth || scope.Dependents && v.ObservedAuth.Enabled { // use the first voter that responds
 		for _, l := range voters {
 			if l.Leader == 0 { // the request would only time out
 				continue
@@ -99,7 +99,7 @@ func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Sc
 			}
 		}
 	}
-	if scope.Who {
+	if scope.Dependents {
 		for _, l := range voters {
 			if c, err := s.MemberConn(ctx, l.Endpoint); err == nil {
 				asking, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
@@ -120,20 +120,20 @@ func (s *Observer) queryDetailsOf(ctx context.Context, l *view.Look, scope view.
 	corrupt := l.HasCorruptAlarm()
 	var scraping sync.WaitGroup
 	defer scraping.Wait()
-	if scope.Disks { // it takes a connection of its own
+	if scope.DiskLatency { // it takes a connection of its own
 		scraping.Go(func() {
 			ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 			defer stop()
 			ReadHealth(ctx, c, l)
 		})
 	}
-	if scope.Stored || scope.Hash {
+	if scope.StoredMembers || scope.Hash {
 		var unknown error
 		if scope.Hash { // it reads no database, so all voters are asked at once
 			l.Compacted, unknown = wait.WithTimeout(ctx, s.Deadlines[plan.Looking], c.Compacted)
 		}
 		reading.Acquire()
-		if scope.Stored {
+		if scope.StoredMembers {
 			l.Stored = s.storedMembers(ctx, c, l.DBSize)
 		}
 		if unknown != nil {
@@ -153,12 +153,12 @@ func (s *Observer) queryDetailsOf(ctx context.Context, l *view.Look, scope view.
 	if scope.Compacted && !l.Hashed {
 		l.Compacted, _ = c.Compacted(asking) // zero on error
 	}
-	if scope.Serving {
+	if scope.ServedCerts {
 		if cert, err := c.Served(asking); err == nil {
 			l.Served, _ = pki.Fingerprint(cert)
 		}
 	}
-	if scope.Who {
+	if scope.Dependents {
 		l.Watches = readWatches(asking, c)
 	}
 }

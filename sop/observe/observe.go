@@ -60,7 +60,7 @@ func (s *Observer) newView() view.View {
 		Taken:             s.Now(),
 		WaivedSafeguards:  s.run.Waived,
 		Recovering:        s.run.Recovers,
-		Founding:          s.run.Founds,
+		CreatesCluster:    s.run.CreatesCluster,
 		Restoring:         s.run.Restores,
 		ReadsPostgresData: s.run.ReadsPostgresData,
 		OnlyRepairs:       s.run.OnlyRepairs,
@@ -87,12 +87,12 @@ func (o *observation) readAdminHost(ctx context.Context) error {
 // askForUsersInRebuild lists the users if a rebuild may enable authentication because the former cluster had it.
 // They are not listed otherwise: that request goes through the raft log, and a refused run must change nothing.
 func (o *observation) askForUsersInRebuild() {
-	if !o.run.Founds {
+	if !o.run.CreatesCluster {
 		return
 	}
 	// This is remembered, because the step that enables authentication deletes the record and then waits for the list.
 	if (o.v.Admin.RecordedLostAuth != nil || o.last.ObservedAuth.Enabled) && !o.hadAuth.Swap(true) {
-		o.scope.Still = false // the members' last answers have no list
+		o.scope.KeepsMembers = false // the members' last answers have no list
 	}
 	o.scope.Auth = o.scope.Auth || o.hadAuth.Load()
 }
@@ -265,7 +265,7 @@ func (s *Observer) reobserveIfNeeded(ctx context.Context, v view.View, scope vie
 	for _, h := range v.Hosts {
 		if askedWrongPaths(v, h) {
 			again = true
-			scope.Also = append(slices.Clip(scope.Also), h.Name)
+			scope.OtherHosts = append(slices.Clip(scope.OtherHosts), h.Name)
 		}
 	}
 	scope.RepeatCount++
@@ -273,6 +273,6 @@ func (s *Observer) reobserveIfNeeded(ctx context.Context, v view.View, scope vie
 		v = s.ProbeClients(ctx, v, scope)
 		return v, ctx.Err()
 	}
-	scope.Still, scope.Ports = false, true
+	scope.KeepsMembers, scope.Ports = false, true
 	return s.Observe(ctx, scope)
 }

@@ -23,7 +23,7 @@ import (
 // adoptPassword switches to the password in the members' etcd.pass once a password is
 // needed and none was given. It reports whether it did.
 func (s *Observer) adoptPassword(ctx context.Context, v *view.View, scope view.Scope) bool {
-	if !scope.Auth && !s.run.Founds && !v.ObservedAuth.Enabled {
+	if !scope.Auth && !s.run.CreatesCluster && !v.ObservedAuth.Enabled {
 		return false
 	}
 	adopted := s.useMembersPassword(ctx, *v)

@@ -78,7 +78,7 @@ func TestOnlyAPatroniWithEtcdIsAskedForPagesThatNeedIt(t *testing.T) {
 					}
 					_, err = diagnose.Examine(g.T.Context(), op.Site)
 					require.NoError(g.T, err)
-					_, err = op.Site.Observe(g.T.Context(), view.Scope{Host: fake.PgHosts[1], Still: true})
+					_, err = op.Site.Observe(g.T.Context(), view.Scope{Host: fake.PgHosts[1], KeepsMembers: true})
 					require.NoError(g.T, err)
 				}
 				slices.Sort(pages)

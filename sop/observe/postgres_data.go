@@ -13,7 +13,7 @@ func (s *Observer) AddPostgresData(ctx context.Context, v view.View, hosts []str
 	if len(hosts) == 0 {
 		return v
 	}
-	withData, err := s.During(&RunState{ReadsPostgresData: true}).Observe(ctx, view.Scope{Still: true, Also: hosts})
+	withData, err := s.During(&RunState{ReadsPostgresData: true}).Observe(ctx, view.Scope{KeepsMembers: true, OtherHosts: hosts})
 	if err != nil {
 		return v
 	}

@@ -116,7 +116,7 @@ func (s *Observer) addUpgradeQueries(q *host.Question, v view.View, scope view.S
 	if scope.AllHosts && v.Wanted.BinaryFrom == "" {
 		q.Package = v.Wanted.Package
 	}
-	if q.Etcd != "" || scope.Try && scope.Host == known.Name {
+	if q.Etcd != "" || scope.TrialStart && scope.Host == known.Name {
 		if t, ok := versionTrial(&member.Reader{Host: known.Name, Layout: l, Facts: known.Facts}, s.run.TargetVersion); ok {
 			q.Trials = append(q.Trials, t)
 		}

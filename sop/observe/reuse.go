@@ -17,7 +17,7 @@ import (
 
 // reuseMembers takes the members' last answers if the scope allows that, and reports whether it has.
 func (o *observation) reuseMembers() bool {
-	if !o.scope.Still || o.last.Taken.IsZero() {
+	if !o.scope.KeepsMembers || o.last.Taken.IsZero() {
 		return false
 	}
 	o.v.Looks = o.last.Looks
@@ -56,11 +56,11 @@ func (o *observation) reuseHosts(hosts []inventory.Host) {
 	o.v.HostIndex = index
 }
 
-// glimpse reads only the part of the host that the scope names, if it names one and that is enough.
-func (in *inspection) glimpse(ctx context.Context) (h view.HostView, isEnough bool) {
-	part := in.scope.GlimpseOfOthers
+// readPart reads only the part of the host that the scope names, if it names one and that is enough.
+func (in *inspection) readPart(ctx context.Context) (h view.HostView, isEnough bool) {
+	part := in.scope.PartOfOthers
 	if in.spec.Name == in.scope.Host {
-		part = in.scope.Glimpse
+		part = in.scope.HostPart
 	}
 	if part == nil || askedWrongPaths(in.v, in.known) {
 		return view.HostView{}, false
@@ -70,7 +70,7 @@ func (in *inspection) glimpse(ctx context.Context) (h view.HostView, isEnough bo
 
 // mayReuseAnswer reports whether the host's whole last answer stands for the answer to q.
 func (in *inspection) mayReuseAnswer(q host.Question) bool {
-	if !in.scope.Fill || askedWrongPaths(in.v, in.known) {
+	if !in.scope.OnlyMissing || askedWrongPaths(in.v, in.known) {
 		return false
 	}
 	rest := in.known // without the connections that would not be tried again
@@ -94,7 +94,7 @@ const maxFactAge = 10 * time.Second
 
 // allowedAge returns how long a steady host may repeat its costly facts; see host.Question.MaxAge.
 func (s *Observer) allowedAge(scope view.Scope) time.Duration {
-	if s.run.Lock.Load() == nil || s.run.Recovers || scope.Ports || scope.Logs {
+	if s.run.Lock.Load() == nil || s.run.Recovers || scope.Ports || scope.RaftLogs {
 		return 0
 	}
 	return maxFactAge
@@ -123,7 +123,7 @@ func (in *inspection) reuseUnaskedFacts(q host.Question, askedPrograms bool) {
 	if len(q.Callers) == 0 {
 		facts.Callers = known.Callers
 	}
-	if !in.scope.Reach {
+	if !in.scope.PeerPorts {
 		facts.Dials = view.MergeFacts(known.Dials, facts.Dials)
 	}
 	facts.HTTP = view.MergeFacts(known.HTTP, facts.HTTP)

@@ -82,23 +82,23 @@ func TestReuseOfAHost(t *testing.T) {
 	inCluster(t, func(g *fake.Rig) {
 		name := fake.Hosts[0]
 		row := invalidations(g, view.Scope{}, inspectsHost)
-		row("the scope names the host", func(r *reuse) { r.scope.Also = []string{name} })
+		row("the scope names the host", func(r *reuse) { r.scope.OtherHosts = []string{name} })
 		row("the inventory gives it other paths", func(r *reuse) { r.Ask("etcd_wal_dir: /ssd/etcd") })
 
-		row = invalidations(g, view.Scope{AllHosts: true, Reach: true, Subjects: fake.Hosts[1:2], Fill: true}, inspectsHost)
-		row("the question differs", func(r *reuse) { r.scope.Logs = true })
+		row = invalidations(g, view.Scope{AllHosts: true, PeerPorts: true, Subjects: fake.Hosts[1:2], OnlyMissing: true}, inspectsHost)
+		row("the question differs", func(r *reuse) { r.scope.RaftLogs = true })
 		row("the host was unreachable", wasUnreachable)
 		row("one of its connections timed out", func(r *reuse) {
 			r.machine.Unresponsive = map[string]bool{fake.Hosts[1] + ":2380": true}
 			whole := r.scope
-			whole.Fill = false
+			whole.OnlyMissing = false
 			r.observe(whole)
 		})
 
-		row = invalidations(g, view.Scope{Host: name, Glimpse: &view.Glimpse{Files: []string{config.ConfPath}}}, inspectsHost)
+		row = invalidations(g, view.Scope{Host: name, HostPart: &view.HostPart{Files: []string{config.ConfPath}}}, inspectsHost)
 		row("a reboot", reboots)
 		row("the host was unreachable", wasUnreachable)
-		row("the part was never read", func(r *reuse) { r.scope.Glimpse = &view.Glimpse{Files: []string{"/etc/new"}} })
+		row("the part was never read", func(r *reuse) { r.scope.HostPart = &view.HostPart{Files: []string{"/etc/new"}} })
 		row("a file now names another", func(r *reuse) { r.ReplaceInConf(name, config.CAPath, "/etc/new.crt") })
 	})
 }
@@ -109,9 +109,9 @@ func TestGlimpseReadsOnlyItsPart(t *testing.T) {
 			r.machine.Files[config.CAPath].Content = []byte("another")
 			return string(r.hostIn(r.observe(r.scope)).Facts.Files[config.CAPath].Content) == "another"
 		}
-		row := invalidations(g, view.Scope{Host: fake.Hosts[0], Glimpse: &view.Glimpse{Unit: true}}, readsCA)
+		row := invalidations(g, view.Scope{Host: fake.Hosts[0], HostPart: &view.HostPart{Unit: true}}, readsCA)
 		row("an action changes that file", func(r *reuse) {
-			r.scope.Glimpse = observe.ActionGlimpse(plan.Install{File: view.CACert}, config.Layout{})
+			r.scope.HostPart = observe.PartOfAction(plan.Install{File: view.CACert}, config.Layout{})
 		})
 	})
 }
@@ -151,7 +151,7 @@ func TestReuseOfStableFacts(t *testing.T) {
 
 func TestReuseOfTheMembers(t *testing.T) {
 	inCluster(t, func(g *fake.Rig) {
-		row := invalidations(g, view.Scope{Still: true}, func(r *reuse) bool {
+		row := invalidations(g, view.Scope{KeepsMembers: true}, func(r *reuse) bool {
 			before := r.last.Revision()
 			r.Revisions(before + 1)
 			return r.observe(r.scope).Revision() != before
@@ -160,11 +160,11 @@ func TestReuseOfTheMembers(t *testing.T) {
 		row("a host has other paths than expected", func(r *reuse) { r.Ask("etcd_wal_dir: /ssd/etcd") })
 
 		row = invalidations(g, view.Scope{}, func(r *reuse) bool {
-			before := r.observe(view.Scope{Stored: true}).Looks[0].Stored
+			before := r.observe(view.Scope{StoredMembers: true}).Looks[0].Stored
 			require.NotNil(r.T, before)
 			return r.observe(r.scope).Looks[0].Stored != before
 		})
-		row("the scope asks for the fact", func(r *reuse) { r.scope.Stored = true })
+		row("the scope asks for the fact", func(r *reuse) { r.scope.StoredMembers = true })
 
 		row = invalidations(g, view.Scope{}, func(r *reuse) bool {
 			r.Etcd().Auth = true
@@ -211,7 +211,7 @@ func (h *droppingHost) Fetch(ctx context.Context, file string, w io.Writer) erro
 
 func TestReuseOfARaftLog(t *testing.T) {
 	inCluster(t, func(g *fake.Rig) {
-		row := invalidations(g, view.Scope{AllHosts: true, Logs: true}, func(r *reuse) bool {
+		row := invalidations(g, view.Scope{AllHosts: true, RaftLogs: true}, func(r *reuse) bool {
 			before := r.hostIn(r.last).Log
 			return r.hostIn(r.observe(r.scope)).Log != before
 		})

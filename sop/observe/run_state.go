@@ -11,13 +11,13 @@ import (
 // A RunState is what the observations of a run need to know about that run. The engine creates it and
 // changes it; an Observer only reads it.
 type RunState struct {
-	Waived        []string          // names of safeguards
-	Recovers      bool              // the run brings existing members back
-	Founds        bool              // the run creates a cluster
-	Restores      bool              // the run restores a snapshot
-	TargetVersion string            // the etcd version that the run upgrades to; empty if there is no upgrade
-	FailedDonors  map[string]string // by host, why no snapshot could be made of the data there
-	Files         []string          // of a user's procedure, which are read on each host
+	Waived         []string          // names of safeguards
+	Recovers       bool              // the run brings existing members back
+	CreatesCluster bool              // the run creates a cluster
+	Restores       bool              // the run restores a snapshot
+	TargetVersion  string            // the etcd version that the run upgrades to; empty if there is no upgrade
+	FailedDonors   map[string]string // by host, why no snapshot could be made of the data there
+	Files          []string          // of a user's procedure, which are read on each host
 	// FailedAttempts are the steps with an alternative that have failed in earlier plans.
 	FailedAttempts map[view.Attempt]bool
 	// ReadsPostgresData adds the data directories of PostgreSQL to each observation, and the scopes that a

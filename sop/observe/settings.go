@@ -51,7 +51,7 @@ func addSettingsQueries(q *host.Question, v view.View, name string, scope view.S
 			member.Extend(q, settingsQuestion(v, h.Name, view.InstallationOn(v, h.Name).Next.Values))
 		}
 	}
-	if scope.Try && scope.AllHosts && scope.Host == "" { // see ReloadConfig.Asks
+	if scope.TrialStart && scope.AllHosts && scope.Host == "" { // see ReloadConfig.Asks
 		if t, ok := settingsTrial(last, name); ok {
 			q.Trials = append(q.Trials, t)
 		}

@@ -108,7 +108,9 @@ func (o *outage) observe(scope view.Scope) view.View {
 	return v
 }
 
-func (o *outage) observeAll() view.View { return o.observe(view.Scope{AllHosts: true, Reach: true}) }
+func (o *outage) observeAll() view.View {
+	return o.observe(view.Scope{AllHosts: true, PeerPorts: true})
+}
 
 // waitedFor returns the numbers of inspections, queries and dials.
 func (o *outage) waitedFor() []int64 {
@@ -143,7 +145,7 @@ func TestADeadHostCostsOneTimeout(t *testing.T) {
 		o.observeAll()
 		second := o.site.LastObservation().HostOrZero(fake.Hosts[0])
 		require.True(o.t, second.Taken.After(first.Taken))
-		filled := o.observe(view.Scope{AllHosts: true, Reach: true, Fill: true})
+		filled := o.observe(view.Scope{AllHosts: true, PeerPorts: true, OnlyMissing: true})
 		require.Equal(o.t, second.Taken, filled.HostOrZero(fake.Hosts[0]).Taken)
 	})
 	withDeadHost(t, "in status", func(o *outage) {

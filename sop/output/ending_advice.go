@@ -130,7 +130,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == safeguard.Consent:
 		return "Go on:   " + o.Command + " -plan -sudo\n"
-	case obstacle == nil && errors.As(o.Err, new(*guard.Falling)):
+	case obstacle == nil && errors.As(o.Err, new(*guard.CrashLoop)):
 		return "Later:   " + o.Command + "   # when the cause of that exit is removed\n"
 	case obstacle == nil && o.hasWaitedInVainForVIP():
 		status := plan.FormatCommands(o.Caller, v, []advice.Command{advice.StatusAsRoot()})[0]

@@ -32,12 +32,12 @@ func TestExitStatus(t *testing.T) {
 		{fmt.Errorf("wrapped: %w", refusal), 3, 1},
 		{engine.ErrPlanChanged, 3, 1},
 		{view.ErrInventory, 2, 1},
-		{view.ErrGround, 5, 5},
+		{view.ErrInfrastructure, 5, 5},
 		{engine.ErrUndecided, 4, 4},
 		{context.Canceled, 130, 130},
 		{plan.ErrInterrupted, 130, 130},
 		{fmt.Errorf("%w, and %w", engine.ErrUndecided, context.Canceled), 4, 4},
-		{fmt.Errorf("%w: %w", view.ErrGround, context.Canceled), 130, 130},
+		{fmt.Errorf("%w: %w", view.ErrInfrastructure, context.Canceled), 130, 130},
 		{context.DeadlineExceeded, 1, 1},
 	} {
 		require.Equal(t, c.unchanged, output.ExitStatus(c.err, false), "%v", c.err)

@@ -30,7 +30,7 @@ func ExitStatus(err error, changed bool) int {
 		return ExitUndecided
 	case errors.Is(err, plan.ErrInterrupted), errors.Is(err, context.Canceled):
 		return ExitInterrupted
-	case errors.Is(err, view.ErrGround):
+	case errors.Is(err, view.ErrInfrastructure):
 		return ExitInfrastructure
 	case changed, errors.As(err, new(engine.PostgresError)):
 		return ExitFailed

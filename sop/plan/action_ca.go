@@ -116,6 +116,6 @@ func (a Resign) ByHand(v view.View) []string {
 
 // The phase and the action of rotateCerts -ca=renew.
 const (
-	RenewCAPhase view.Stride = "renew"
-	RenewCAVerb  CAVerb      = "renew the CA's certificate"
+	RenewCAPhase view.CAPhase = "renew"
+	RenewCAVerb  CAVerb       = "renew the CA's certificate"
 )

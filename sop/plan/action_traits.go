@@ -32,8 +32,8 @@ type ActionTraits struct {
 	StartsEtcd bool
 	// DiscardedPath is the path that the action deletes or sets aside.
 	DiscardedPath string
-	// FoundsCluster is set if the action prepares a member of a new cluster.
-	FoundsCluster bool
+	// CreatesCluster is set if the action prepares a member of a new cluster.
+	CreatesCluster bool
 	// IsDataSource is set if the action makes a member's data the source of a backup or of other
 	// members. See engine/data_rules.go for these three.
 	IsDataSource bool
@@ -62,7 +62,7 @@ type ActionTraits struct {
 	ClassifyError func(error) Outcome
 	// Reobserve is the part of the host that has to be observed again afterwards; nil for
 	// the whole host.
-	Reobserve *view.Glimpse
+	Reobserve *view.HostPart
 }
 
 // TraitsOfAction returns the traits of an action. Nil and unknown types have no kind.
@@ -157,7 +157,7 @@ func declaredActionTraits(a Act) ActionTraits {
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case Install:
 		t := fileEditTraits(ActWriteFile, a.Host, a.reobserve())
-		t.FoundsCluster = a.State == config.StateNew
+		t.CreatesCluster = a.State == config.StateNew
 		return t
 	case InstallRenewedCert:
 		return declaredActionTraits(a.Install)
@@ -186,11 +186,11 @@ func declaredActionTraits(a Act) ActionTraits {
 	case WritePassword:
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case AddLogin:
-		return fileEditTraits(ActWriteFile, a.Host, &view.Glimpse{Files: []string{config.EnvPath}})
+		return fileEditTraits(ActWriteFile, a.Host, &view.HostPart{Files: []string{config.EnvPath}})
 	case CopyTarget:
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case EditTrust:
-		return fileEditTraits(ActEditTrust, a.Host, &view.Glimpse{Files: []string{a.Path}})
+		return fileEditTraits(ActEditTrust, a.Host, &view.HostPart{Files: []string{a.Path}})
 	case Resign:
 		return fileEditTraits(ActReissueCert, a.Host, nil)
 	case On:
@@ -205,25 +205,25 @@ var authKinds = map[AuthVerb]ActKind{
 	AddRootRole: ActAddRole, DropRootUser: ActRemoveUser, AddRootUser: ActAddUser, GrantRoot: ActGrantRole, TurnOn: ActEnableAuth,
 }
 
-func fileEditTraits(kind ActKind, name string, changed *view.Glimpse) ActionTraits {
+func fileEditTraits(kind ActKind, name string, changed *view.HostPart) ActionTraits {
 	return ActionTraits{Kind: kind, Host: name, ChangesHost: true, FilesOnly: true, Reobserve: changed}
 }
 
-func (a Install) reobserve() *view.Glimpse {
+func (a Install) reobserve() *view.HostPart {
 	switch a.File {
 	case view.ServerKey:
-		return &view.Glimpse{Sums: []string{InstallPath(a)}}
+		return &view.HostPart{Sums: []string{InstallPath(a)}}
 	case view.Conf, view.CACert, view.ServerCert, view.UnitFile, view.JoinDropIn, view.EnvFile:
-		return &view.Glimpse{Files: []string{InstallPath(a)}}
+		return &view.HostPart{Files: []string{InstallPath(a)}}
 	}
 	return nil // what is known of a client is more than the bytes of its file
 }
 
-func (a Refresh) reobserve() *view.Glimpse {
+func (a Refresh) reobserve() *view.HostPart {
 	if a.File != view.Conf && a.File != view.EnvFile {
 		return nil
 	}
-	return &view.Glimpse{Files: []string{RefreshPath(a)}}
+	return &view.HostPart{Files: []string{RefreshPath(a)}}
 }
 
 func hostActionTraits(a host.Act) ActionTraits {
@@ -231,9 +231,9 @@ func hostActionTraits(a host.Act) ActionTraits {
 	case host.WriteFile:
 		return ActionTraits{Kind: ActWriteFile}
 	case host.RemoveFile:
-		return ActionTraits{Kind: ActRemoveFile, DiscardedPath: a.Path, FilesOnly: true, Reobserve: &view.Glimpse{Files: []string{a.Path}}}
+		return ActionTraits{Kind: ActRemoveFile, DiscardedPath: a.Path, FilesOnly: true, Reobserve: &view.HostPart{Files: []string{a.Path}}}
 	case host.MakeDir:
-		return ActionTraits{Kind: ActMakeDir, FilesOnly: true, Reobserve: &view.Glimpse{Dirs: []string{a.Path}}}
+		return ActionTraits{Kind: ActMakeDir, FilesOnly: true, Reobserve: &view.HostPart{Dirs: []string{a.Path}}}
 	case host.SetAside:
 		return ActionTraits{Kind: ActSetAside, DiscardedPath: a.Path, FilesOnly: true}
 	case host.Delete:
@@ -248,7 +248,7 @@ func hostActionTraits(a host.Act) ActionTraits {
 	case host.PutFile:
 		return ActionTraits{Kind: ActSendFile, CopiesData: true, FilesOnly: true, Timeout: Saving}
 	case host.RestoreData:
-		return ActionTraits{Kind: ActRestoreData, FoundsCluster: true, CopiesData: true, FilesOnly: true, Timeout: Saving}
+		return ActionTraits{Kind: ActRestoreData, CreatesCluster: true, CopiesData: true, FilesOnly: true, Timeout: Saving}
 	case host.ReplayLog:
 		return ActionTraits{Kind: ActReplayLog, CopiesData: true, FilesOnly: true, Timeout: Saving}
 	case host.CopyDir:
@@ -287,7 +287,7 @@ func systemctlTraits(a host.Systemctl) ActionTraits {
 	}
 	t.StartsEtcd = a.Verb == host.Start || a.Verb == host.Restart
 	if a.Verb == host.DaemonReload || a.Verb == host.Enable {
-		t.Reobserve = &view.Glimpse{Unit: true}
+		t.Reobserve = &view.HostPart{Unit: true}
 	}
 	return t
 }

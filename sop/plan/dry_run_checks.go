@@ -106,7 +106,9 @@ func FirstChange(p Plan, v view.View) (Step, bool) {
 }
 
 // IsWorthWaiting reports whether a safeguard that fails for this reason can pass with time.
-func IsWorthWaiting(s Safeguard, why error) bool { return s.Passing != Brief && !IsCertainRefusal(why) }
+func IsWorthWaiting(s Safeguard, why error) bool {
+	return s.WaitsUpTo != Brief && !IsCertainRefusal(why)
+}
 
 // text is the line of a check in the text of a plan.
 func (c failedCheck) text() string {

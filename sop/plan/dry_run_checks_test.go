@@ -33,8 +33,8 @@ func TestEveryFormOfADryRunAgrees(t *testing.T) {
 	}{
 		{"holds", plan.Safeguard{Holds: fails(nil)}, nil, "no safeguard refuses it now", "", plan.PlanRecord{}},
 		{"refuses", plan.Safeguard{Holds: open}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
-		{"may pass with time", plan.Safeguard{Holds: open, Passing: plan.Settling}, nil, "would wait for x", "! x fails now, and a run would wait", plan.PlanRecord{Awaited: []string{"x"}}},
-		{"will not pass with time", plan.Safeguard{Holds: fails(&plan.Refusal{Permanent: true}), Passing: plan.Settling}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
+		{"may pass with time", plan.Safeguard{Holds: open, WaitsUpTo: plan.Settling}, nil, "would wait for x", "! x fails now, and a run would wait", plan.PlanRecord{Awaited: []string{"x"}}},
+		{"will not pass with time", plan.Safeguard{Holds: fails(&plan.Refusal{Permanent: true}), WaitsUpTo: plan.Settling}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
 		{"waived", plan.Safeguard{Holds: open, Risk: "some"}, []string{"x"}, "only waived safeguards fail", "! x fails, and is waived", plan.PlanRecord{}},
 		{"needs root", plan.Safeguard{Holds: fails(&view.Hidden{})}, nil, "the run checks the rest", "? x: ", plan.PlanRecord{NeedRoot: []string{"x"}}},
 	} {
@@ -106,7 +106,7 @@ func TestRunEndsWithWhatIsLeftToDo(t *testing.T) {
 			require.NoError(g.T, err)
 			return output.Ending{Procedure: p, Result: res}.Text()
 		}
-		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*:\n +etcdrill rotateCerts -ca=sign\n$`, ending(procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()}))
+		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*:\n +etcdrill rotateCerts -ca=sign\n$`, ending(procedure.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}))
 		g.World.Machines[fake.Hosts[3]].PowerOff()
 		time.Sleep(6 * time.Second)
 		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*run\n +etcdrill purgeHost `+fake.Hosts[3], ending(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}))

@@ -111,7 +111,7 @@ func (h hostStates) createdDirectoryOf(s Step) bool {
 }
 
 func (h hostStates) apply(a Act) {
-	if TraitsOfAction(a).FoundsCluster {
+	if TraitsOfAction(a).CreatesCluster {
 		h[hostProperty{kind: clusterIsNew}] = true
 	}
 	property, state, known := propertySetBy(a)

@@ -54,7 +54,7 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 	edits := newEditReader(p, v)
 	for i, steps := range markSteps(p, v) {
 		title := p.Stages[i].Title
-		if slices.ContainsFunc(steps, func(s markedStep) bool { return s.Abreast && s.Host != steps[0].Host }) {
+		if slices.ContainsFunc(steps, func(s markedStep) bool { return s.InParallel && s.Host != steps[0].Host }) {
 			title += " (hosts in parallel)"
 		}
 		fmt.Fprintf(&b, "%2d %s\n", i+1, title)

@@ -55,7 +55,7 @@ func KnownURLs(v view.View, name string) []string {
 	for _, h := range v.Wanted.Hosts {
 		urls = append(urls, v.ClientURL(h.Name))
 	}
-	if slices.Contains(v.Admin.Debts, name) || IsFormerHost(v, name) {
+	if slices.Contains(v.Admin.PendingUpdates, name) || IsFormerHost(v, name) {
 		for removed := range v.Admin.Removed {
 			urls = append(urls, v.ClientURL(removed))
 		}

@@ -41,11 +41,11 @@ func Interrupts(v view.View, a Act) bool {
 // InterruptedAtOnce returns the hosts of one step, and of the interruptions that run in parallel with it.
 func InterruptedAtOnce(v view.View, steps []Step, at int) (hosts []string) {
 	first, last := at, at
-	if steps[at].Abreast {
-		for first > 0 && steps[first-1].Abreast {
+	if steps[at].InParallel {
+		for first > 0 && steps[first-1].InParallel {
 			first--
 		}
-		for last+1 < len(steps) && steps[last+1].Abreast {
+		for last+1 < len(steps) && steps[last+1].InParallel {
 			last++
 		}
 	}

@@ -32,9 +32,9 @@ type Plan struct {
 	// Subjects are the hosts that the plan is about, which are inspected before every
 	// change. It is empty if the plan is about all hosts.
 	Subjects []string
-	// Parting are the hosts whose members are removed, and so need not accept a probe
+	// Leaving are the hosts whose members are removed, and so need not accept a probe
 	// write.
-	Parting []string
+	Leaving []string
 	// Expected is the estimated duration and its explanation; empty if there is no
 	// estimate.
 	Expected string
@@ -97,26 +97,26 @@ type Step struct {
 	Patience Patience
 	// Longer is added to that timeout.
 	Longer time.Duration
-	// Rest ends a step without Act when this much time has passed since the run's last
+	// Soak ends a step without Act when this much time has passed since the run's last
 	// change, regardless of Until.
-	Rest time.Duration
-	// Etcd is set if the time is spent waiting for etcd and not for etcdrill.
-	Etcd bool
-	// Nudge is set if the Runner writes to the cluster while a step without Act waits. etcd
+	Soak time.Duration
+	// WaitsForEtcd is set if the time is spent waiting for etcd and not for etcdrill.
+	WaitsForEtcd bool
+	// NeedsWrites is set if the Runner writes to the cluster while a step without Act waits. etcd
 	// does some things only after a write.
-	Nudge bool
+	NeedsWrites bool
 
 	// reads are the facts that Until reads; see Reading.
 	reads []fact.Fact
 
 	// Which steps run with it.
 
-	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
+	// InParallel is set if the step does not depend on other hosts. Consecutive steps that
 	// have it run in parallel, in order on each host.
-	Abreast bool
-	// Together is set if the action takes effect immediately. Consecutive steps of one host
+	InParallel bool
+	// Batched is set if the action takes effect immediately. Consecutive steps of one host
 	// that have it are sent as one batch.
-	Together bool
+	Batched bool
 	// PostgresCluster names the PostgreSQL cluster that the step belongs to; see runByCluster in package engine.
 	PostgresCluster string
 	// Prefix is that of the one Patroni scope whose keys the step reads; see ForScope.

@@ -49,9 +49,9 @@ type ProcedureTraits struct {
 	// Recovers is set if the procedure brings existing members back, so that the files on their
 	// hosts are theirs even if there is no member list.
 	Recovers bool
-	// Founds is set if the procedure creates a cluster. The files on a host with a former member are then that
+	// CreatesCluster is set if the procedure creates a cluster. The files on a host with a former member are then that
 	// member's, as with Recovers.
-	Founds bool
+	CreatesCluster bool
 	// Restores is set if the procedure builds the members' data from a snapshot.
 	Restores bool
 	// PausesPatroni is set if the procedure pauses Patroni or resumes it, and so reads the instances' data.

@@ -20,14 +20,14 @@ func (s Step) Reading(facts ...fact.Fact) Step {
 func StepReads(s Step) fact.Fact { return fact.All(s.reads...) }
 
 // OtherHosts returns the hosts that the condition of a step reads besides its own.
-func (s Step) OtherHosts() []string { return fact.Scope(StepReads(s)).Also }
+func (s Step) OtherHosts() []string { return fact.Scope(StepReads(s)).OtherHosts }
 
 // SafeguardsRead returns the facts that some safeguards read: those in the declaration of each name,
 // and those in its exported fields.
 func SafeguardsRead(needs ...Safeguard) fact.Fact {
 	var all []fact.Fact
 	for _, s := range needs {
-		all = append(all, fact.All(safeguard.Named(s.Name).Reads...), fact.OtherHosts(s.Also...), fact.If(s.Ports, fact.Ports))
+		all = append(all, fact.All(safeguard.Named(s.Name).Reads...), fact.OtherHosts(s.OtherHosts...), fact.If(s.Ports, fact.Ports))
 	}
 	return fact.All(all...)
 }

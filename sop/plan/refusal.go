@@ -178,7 +178,7 @@ func describeError(s Safeguard, why error) *Refusal {
 		}
 	}
 	hint := "to diagnose the cluster: %s"
-	if s.Passing != Brief {
+	if s.WaitsUpTo != Brief {
 		hint = "the wait for this condition timed out; check it with %s, then run the same command again"
 	}
 	return &Refusal{Found: fmt.Sprint(why), Hint: advice.Say(hint, advice.Status())}

@@ -34,11 +34,11 @@ type Safeguard struct {
 	// Risk describes the risk of waiving the safeguard. It is empty if the safeguard cannot be
 	// waived.
 	Risk string
-	// Passing is set if the safeguard only needs time. The Runner waits for it up to this
+	// WaitsUpTo is set if the safeguard only needs time. The Runner waits for it up to this
 	// timeout before it refuses.
-	Passing Patience
-	// Also are other hosts that it needs, together with their client connections.
-	Also []string
+	WaitsUpTo Patience
+	// OtherHosts are other hosts that it needs, together with their client connections.
+	OtherHosts []string
 	// Ports is set if it needs the host's listening ports, which are not always observed.
 	Ports bool
 }

@@ -79,7 +79,7 @@ func TestInterruptedTrustPhaseCanBeGivenUp(t *testing.T) {
 			interrupt()
 			return true
 		}
-		op, trust := g.Operator(), procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()}
+		op, trust := g.Operator(), procedure.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
 		op.Runner.Journal = op.Journal(trust)
 		res, failed := op.Runner.Do(ctx, trust)
 		require.NoError(g.T, op.Site.Close())

@@ -139,35 +139,35 @@ func waitUntilLearnerServes(v view.View, h string) []plan.Step {
 
 // waitForCopy waits while a learner receives the database. A learner that received a raft snapshot
 // considers itself far behind. It does not serve requests until it has applied a later entry. An idle
-// cluster produces no such entry, so the step sets Nudge.
+// cluster produces no such entry, so the step sets NeedsWrites.
 func waitForCopy(v view.View, h string, id plan.StepID, title string, until plan.Condition) plan.Step {
 	_, copyTime := guard.EstimateCopy(v)
 	return plan.Step{
-		ID:       id,
-		Title:    title,
-		Host:     h,
-		Until:    until,
-		Patience: plan.Starting,
-		Longer:   copyTime * transferTimeFactor,
-		Etcd:     true,
-		Nudge:    true,
+		ID:           id,
+		Title:        title,
+		Host:         h,
+		Until:        until,
+		Patience:     plan.Starting,
+		Longer:       copyTime * transferTimeFactor,
+		WaitsForEtcd: true,
+		NeedsWrites:  true,
 	}.Reading(fact.Only(unitAndSnapshotFiles(v, h)))
 }
 
 func restartStuckLearner(v view.View, h string) plan.Step {
 	return plan.Step{
-		ID:       plan.StepRestartLearner,
-		Title:    "restart the learner if it is stuck",
-		Host:     h,
-		Act:      step.RestartAction(v, h),
-		Until:    guard.LearnerNotStuck(h),
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepRestartLearner,
+		Title:        "restart the learner if it is stuck",
+		Host:         h,
+		Act:          step.RestartAction(v, h),
+		Until:        guard.LearnerNotStuck(h),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}.Reading(fact.Only(unitAndSnapshotFiles(v, h)))
 }
 
-func unitAndSnapshotFiles(v view.View, h string) *view.Glimpse {
-	return &view.Glimpse{Unit: true, Globs: []string{guard.SnapshotFilePattern(v.Spec(h))}}
+func unitAndSnapshotFiles(v view.View, h string) *view.HostPart {
+	return &view.HostPart{Unit: true, Globs: []string{guard.SnapshotFilePattern(v.Spec(h))}}
 }
 
 // promoteWhenInSync returns the steps that wait until a learner is in sync and then promote it.
@@ -177,12 +177,12 @@ func promoteWhenInSync(v view.View, h string) []plan.Step {
 
 func waitUntilInSync(h string) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitCaughtUp,
-		Title:    "wait until the learner is in sync",
-		Host:     h,
-		Until:    guard.LearnerCaughtUp(h),
-		Patience: plan.CatchUp,
-		Etcd:     true,
+		ID:           plan.StepWaitCaughtUp,
+		Title:        "wait until the learner is in sync",
+		Host:         h,
+		Until:        guard.LearnerCaughtUp(h),
+		Patience:     plan.CatchUp,
+		WaitsForEtcd: true,
 	}.Reading(fact.OnlyUnit)
 }
 
@@ -198,9 +198,9 @@ func promote(h string) plan.Step {
 			guard.LearnerInSync(h),
 			guard.PeerPortReachable(h),
 		),
-		Act:   plan.Promote{Host: h},
-		Until: guard.IsVoter(h),
-		Etcd:  true,
+		Act:          plan.Promote{Host: h},
+		Until:        guard.IsVoter(h),
+		WaitsForEtcd: true,
 	}
 }
 

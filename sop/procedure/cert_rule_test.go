@@ -231,7 +231,7 @@ func TestNoProcedureLeavesTheCompanyCA(t *testing.T) {
 		},
 		"sign": func(g *fake.Rig) plan.Procedure {
 			g.RotationPhase(view.Trust)
-			return procedure.RotateAuthority{Stride: view.Sign}
+			return procedure.RotateAuthority{Phase: view.Sign}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -309,7 +309,7 @@ func TestOnlyTheSignPhaseMovesAWorkingMemberToTheNewCA(t *testing.T) {
 	withWish(t, "", func(g *fake.Rig) {
 		h := fake.Hosts[0]
 		g.RotationPhase(view.Trust)
-		g.KillAt(procedure.RotateAuthority{Stride: view.Sign}, "issue the certificate")
+		g.KillAt(procedure.RotateAuthority{Phase: view.Sign}, "issue the certificate")
 		r := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.SameCertificate)
 		require.Contains(g.T, r.Hint.String(), "-ca=sign")
 

@@ -154,7 +154,7 @@ func TestRotateCertsWithOnlyTheCA(t *testing.T) {
 		written := regexp.MustCompile(`write \S+\.crt(\s|$)`).FindAllString(strings.Join(g.World.Sent[from:], "\n"), -1)
 		require.Len(t, written, 6, "the second run continues the first")
 		g.NothingToDo(p)
-		for _, phase := range []view.Stride{view.Trust, view.Sign, view.Retire} {
+		for _, phase := range []view.CAPhase{view.Trust, view.Sign, view.Retire} {
 			g.RotationPhase(phase)
 		}
 		requireForeignPattern(g, 1)

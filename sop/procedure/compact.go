@@ -74,10 +74,10 @@ func (p Compact) compactTo(revision int64, id plan.StepID, title string) plan.St
 		Title: title,
 		Needs: []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), noAlarmButNoSpace(),
 			p.revisionExists()},
-		Act:      plan.CompactTo{Revision: revision, Keep: p.Keep},
-		Until:    compactedTo(revision),
-		Patience: plan.Starting,
-		Etcd:     true,
+		Act:          plan.CompactTo{Revision: revision, Keep: p.Keep},
+		Until:        compactedTo(revision),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 

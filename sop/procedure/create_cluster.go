@@ -58,7 +58,7 @@ func (p CreateCluster) Traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
 		IsDestructive:      true,
 		ChangesVoters:      inEveryView,
-		Founds:             true,
+		CreatesCluster:     true,
 		CreatesWithoutAuth: !p.Auth,
 		PausesPatroni:      true,
 	}

@@ -137,14 +137,14 @@ func (p Defragment) memberSteps(v view.View, m view.Member, followsAnother bool)
 func defragmentMember(h string, id uint64, done plan.Condition) plan.Step {
 	needs := defragmentSafeguards(guard.VotersKeepUp(), guard.NotLeader(id), roomToDefrag(h))
 	return plan.Step{
-		ID:       plan.StepDefragment,
-		Title:    "defragment",
-		Host:     h,
-		Needs:    needs,
-		Act:      plan.DefragMember{Host: h},
-		Until:    done,
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepDefragment,
+		Title:        "defragment",
+		Host:         h,
+		Needs:        needs,
+		Act:          plan.DefragMember{Host: h},
+		Until:        done,
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 

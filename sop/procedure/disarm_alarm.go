@@ -54,10 +54,10 @@ func disarmStep(v view.View, a view.Alarm) plan.Step {
 			guard.EveryVoterAnswers(),
 			alarmCausesGone(),
 		},
-		Act:      plan.ClearAlarm{Alarm: a},
-		Until:    isDisarmed(a),
-		Patience: plan.Electing,
-		Etcd:     true,
+		Act:          plan.ClearAlarm{Alarm: a},
+		Until:        isDisarmed(a),
+		Patience:     plan.Electing,
+		WaitsForEtcd: true,
 	}.Reading(fact.Hashes)
 }
 

@@ -72,7 +72,7 @@ func TestDryRunWithoutRootShowsTheClientsOfARotation(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		trust := procedure.RotateAuthority{Stride: view.Trust}
+		trust := procedure.RotateAuthority{Phase: view.Trust}
 		assertShownWithoutRoot(g, trust)
 		pl, v, err := dryRun(g, trust, false)
 		require.NoError(g.T, err)

@@ -129,11 +129,11 @@ func (p EnableAuth) enableAndVerify(postgres []health.PostgresView) plan.Stage {
 
 func waitForLogins(title string, accepted plan.Condition) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitClientsLogIn,
-		Title:    title,
-		Until:    accepted,
-		Patience: plan.Electing,
-		Etcd:     true,
+		ID:           plan.StepWaitClientsLogIn,
+		Title:        title,
+		Until:        accepted,
+		Patience:     plan.Electing,
+		WaitsForEtcd: true,
 	}
 }
 
@@ -160,13 +160,13 @@ func postgresToWatch(v view.View) []health.PostgresView {
 func createRootSteps(needs []plan.Safeguard) []plan.Step {
 	step := func(id plan.StepID, title string, do plan.AuthVerb, done plan.Condition) plan.Step {
 		return plan.Step{
-			ID:       id,
-			Title:    title,
-			Act:      plan.ChangeAuth{Verb: do},
-			Until:    plan.AnyOf(authIsEnabled, done),
-			Patience: plan.Electing,
-			Etcd:     true,
-			Needs:    slices.Clone(needs),
+			ID:           id,
+			Title:        title,
+			Act:          plan.ChangeAuth{Verb: do},
+			Until:        plan.AnyOf(authIsEnabled, done),
+			Patience:     plan.Electing,
+			WaitsForEtcd: true,
+			Needs:        slices.Clone(needs),
 		}
 	}
 	return []plan.Step{
@@ -181,13 +181,13 @@ func createRootSteps(needs []plan.Safeguard) []plan.Step {
 
 func enableAuthStep(needs []plan.Safeguard) plan.Step {
 	return plan.Step{
-		ID:       plan.StepEnableAuth,
-		Title:    "enable authentication",
-		Act:      plan.ChangeAuth{Verb: plan.TurnOn},
-		Until:    authIsEnabled,
-		Patience: plan.Electing,
-		Etcd:     true,
-		Needs:    needs,
+		ID:           plan.StepEnableAuth,
+		Title:        "enable authentication",
+		Act:          plan.ChangeAuth{Verb: plan.TurnOn},
+		Until:        authIsEnabled,
+		Patience:     plan.Electing,
+		WaitsForEtcd: true,
+		Needs:        needs,
 	}
 }
 

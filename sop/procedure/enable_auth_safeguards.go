@@ -170,13 +170,13 @@ func clientCredentials(checkIn func(view.View) loginCheck) plan.Safeguard {
 
 // clientsLoadedCredentials requires that clients have loaded the credentials that are in their files.
 func clientsLoadedCredentials() plan.Safeguard {
-	return clientsTold(func(view.View, plan.ClientCredentials) bool { return false })
+	return noClientLacksLogin(func(view.View, plan.ClientCredentials) bool { return false })
 }
 
 // clientsCanLoadCredentials is clientsLoadedCredentials without the clients that the run reloads or restarts.
-func clientsCanLoadCredentials() plan.Safeguard { return clientsTold(step.CanLoadLogin) }
+func clientsCanLoadCredentials() plan.Safeguard { return noClientLacksLogin(step.CanLoadLogin) }
 
-func clientsTold(isExempt func(view.View, plan.ClientCredentials) bool) plan.Safeguard {
+func noClientLacksLogin(isExempt func(view.View, plan.ClientCredentials) bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.ClientsTold,
 		Show: show.OnHost("systemctl show -p ExecMainStartTimestamp %s %s", step.PatroniUnit(), step.VIPManagerUnit()),

@@ -32,7 +32,7 @@ func clientUserSteps(v view.View, needs []plan.Safeguard) (steps []plan.Step) {
 			continue
 		}
 		add := addClientUser(plan.AddClientUser{User: user, WithPlannedLogins: true}, hasAccess, needs)
-		add.Patience, add.Etcd = plan.Electing, true
+		add.Patience, add.WaitsForEtcd = plan.Electing, true
 		steps = append(steps, add)
 	}
 	return steps

@@ -201,7 +201,7 @@ func procedureOf(g *fake.Rig, d *datadriven.TestData) plan.Procedure {
 	case "rotateCerts":
 		for _, a := range d.CmdArgs {
 			if a.Key == "ca" {
-				return procedure.RotateAuthority{Stride: view.Stride(a.Vals[0]), Clients: flag("clients") != nil, Soak: plan.Soak, Stamp: stamp}
+				return procedure.RotateAuthority{Phase: view.CAPhase(a.Vals[0]), Clients: flag("clients") != nil, Soak: plan.Soak, Stamp: stamp}
 			}
 		}
 		return procedure.RotateCerts{Since: time.Now(), Soak: plan.Soak}
@@ -329,7 +329,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		require.NotZero(g.T, at.N, "it has no step %q", title)
 		time.Sleep(6 * time.Second)
 		where := " " + at.Host
-		if pl, err := p.Plan(op.Site.LastObservation()); err == nil && slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return s.Title == title && s.Abreast }) {
+		if pl, err := p.Plan(op.Site.LastObservation()); err == nil && slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return s.Title == title && s.InParallel }) {
 			where = "" // the hosts are handled in parallel, so any may be first
 		}
 		return fmt.Sprintf("killed before %s%s\n", at.Title, where) + rolesByHost(g)

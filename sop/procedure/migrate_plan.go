@@ -143,7 +143,7 @@ func (p *relocationPlanner) refuseUnlistableClients() {
 		if hv, observed := p.v.Host(h); observed && !hv.Reachable() {
 			m, _ := p.v.At(h)
 			s := p.noClientLeftBehind(m, h)
-			s.Passing = plan.Brief
+			s.WaitsUpTo = plan.Brief
 			p.pl.Needs = append(p.pl.Needs, s)
 		}
 	}

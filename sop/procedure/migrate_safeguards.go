@@ -117,9 +117,9 @@ func unreachableForPeers(name string) plan.Safeguard {
 // remain.
 func (r Relocation) noClientLeftBehind(m view.Member, name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name:    safeguard.StaleClients,
-		Passing: r.clientTimeout,
-		Also:    slices.Concat(r.Leaving, r.Targets),
+		Name:       safeguard.StaleClients,
+		WaitsUpTo:  r.clientTimeout,
+		OtherHosts: slices.Concat(r.Leaving, r.Targets),
 		Holds: func(v view.View) error {
 			if guard.MemberGone(m.ID)(v) == nil {
 				return nil

@@ -17,13 +17,13 @@ import (
 // on one of the hosts in to, or on any host if to is empty.
 func transferLeadership(from string, to []string, moved plan.Condition, needs ...plan.Safeguard) plan.Step {
 	return plan.Step{
-		ID:       plan.StepTransferLeader,
-		Title:    "transfer the leadership",
-		Needs:    needs,
-		Act:      plan.MoveLeader{From: from, To: to},
-		Until:    moved,
-		Patience: plan.Electing,
-		Etcd:     true,
+		ID:           plan.StepTransferLeader,
+		Title:        "transfer the leadership",
+		Needs:        needs,
+		Act:          plan.MoveLeader{From: from, To: to},
+		Until:        moved,
+		Patience:     plan.Electing,
+		WaitsForEtcd: true,
 	}
 }
 
@@ -38,8 +38,8 @@ func transferIfLeader(h string, done plan.Condition, needs ...plan.Safeguard) pl
 // hasTransferee checks that another voter can become the leader.
 func hasTransferee(from string, among ...string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.Heir,
-		Passing: plan.Electing,
+		Name:      safeguard.Heir,
+		WaitsUpTo: plan.Electing,
 		Holds: func(v view.View) error {
 			if _, found := plan.PickTransferee(v, from, among...); found {
 				return nil

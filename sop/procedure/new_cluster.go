@@ -75,11 +75,11 @@ func skipIf(done plan.Condition, steps ...plan.Step) []plan.Step {
 // waitForCluster waits until the cluster has formed and has a leader, and any further conditions hold.
 func waitForCluster(formed plan.Condition, also ...plan.Condition) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitCluster,
-		Title:    "wait until the cluster has formed",
-		Until:    plan.All(formed, guard.HasLeader, plan.All(also...)),
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepWaitCluster,
+		Title:        "wait until the cluster has formed",
+		Until:        plan.All(formed, guard.HasLeader, plan.All(also...)),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 

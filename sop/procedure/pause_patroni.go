@@ -41,7 +41,7 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	needs := []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), guard.ClusterIDAsRecorded()}
-	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: votersWithoutLeader(v)}
+	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Leaving: votersWithoutLeader(v)}
 	var returns []recovery.Return
 	for _, s := range scopes {
 		r := s.PauseOnRequest(v)

@@ -599,7 +599,7 @@ func TestRecordOfTheStop(t *testing.T) {
 		},
 		"does not make a wait fail while enough members may come up": func(g *fake.Rig) {
 			hasQuorum := conditionOf(g, startCluster, plan.StepWaitCluster)
-			isExit := func() bool { return errors.As(hasQuorum(g.LookAtHosts()), new(*guard.Falling)) }
+			isExit := func() bool { return errors.As(hasQuorum(g.LookAtHosts()), new(*guard.CrashLoop)) }
 			g.World.Machines[first].Kill()
 			require.False(g.T, isExit())
 			g.World.Machines[second].Kill()
@@ -698,7 +698,7 @@ func TestStartClusterReportsAnExitThatCostsTheQuorum(t *testing.T) {
 			g.World.Machines[h].Broken = 1
 		}
 		_, err := g.Operator().Do(startCluster)
-		require.ErrorAs(g.T, err, new(*guard.Falling))
+		require.ErrorAs(g.T, err, new(*guard.CrashLoop))
 	})
 }
 

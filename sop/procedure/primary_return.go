@@ -58,7 +58,7 @@ func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 	repair := recovery.Repair{Target: plan.TargetOf(p)}
 	for _, s := range pl.PendingSteps(v) {
 		t := plan.TraitsOfAction(s.Act)
-		if t.FoundsCluster || (t.AddsMember && len(v.Alarms()) == 0) {
+		if t.CreatesCluster || (t.AddsMember && len(v.Alarms()) == 0) {
 			return recovery.Repair{Target: repair.Target}
 		}
 		if mayLetPatroniIn(v, s) || waitsForElection(v, s) {

@@ -68,7 +68,7 @@ func (p ReloadConfig) awaitsEarlierRun(v view.View) error {
 }
 
 // Asks makes each host test-start its etcd with the new settings before the first change.
-func (p ReloadConfig) Asks(s *view.Scope) { s.Try = s.Try || p.Settings && s.AllHosts }
+func (p ReloadConfig) Asks(s *view.Scope) { s.TrialStart = s.TrialStart || p.Settings && s.AllHosts }
 
 // Plan implements Procedure.
 func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {

@@ -93,7 +93,7 @@ func (p RemoveMember) Plan(v view.View) (plan.Plan, error) {
 	pl := plan.Plan{
 		Needs:    r.safeguards(v),
 		Subjects: []string{h},
-		Parting:  []string{h},
+		Leaving:  []string{h},
 		GiveUp:   r.rollbackCommand(v),
 	}
 	plan.Warn(&pl, v, r.warnings(v)...)

@@ -52,12 +52,12 @@ func transferBeforeRemoval(id uint64, h string, to []string) plan.Step {
 
 func removeFromMemberList(remove plan.Expel, needs ...plan.Safeguard) plan.Step {
 	return plan.Step{
-		ID:    plan.StepRemoveMember,
-		Title: "remove member " + view.ID(remove.ID),
-		Needs: needs,
-		Act:   remove,
-		Until: guard.MemberGone(remove.ID),
-		Etcd:  true,
+		ID:           plan.StepRemoveMember,
+		Title:        "remove member " + view.ID(remove.ID),
+		Needs:        needs,
+		Act:          remove,
+		Until:        guard.MemberGone(remove.ID),
+		WaitsForEtcd: true,
 	}
 }
 

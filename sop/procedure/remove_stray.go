@@ -102,10 +102,10 @@ func removePendingStray(pl *plan.Plan, v view.View, m view.Member) {
 // removeStrayVoter plans the removal of a voter that has started.
 func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 	h := v.HostOf(m)
-	pl.Parting = append(hostsWithDataOf(v, m), h)
+	pl.Leaving = append(hostsWithDataOf(v, m), h)
 	pl.GiveUp = advice.ReloadConfig()
 	pl.Needs = hostRemoval{host: h, member: m, listed: true}.clusterSafeguards(v)
-	pl.Needs = replaceSafeguards(pl.Needs, guard.InventoryAgrees(pl.Parting...), guard.NothingElsePending(m))
+	pl.Needs = replaceSafeguards(pl.Needs, guard.InventoryAgrees(pl.Leaving...), guard.NothingElsePending(m))
 
 	steps := removeVoter(v, m, nil, spareVoteSafeguards(v, m)...)
 	steps = replaceStepSafeguards(steps, guard.NothingElsePending(m))
@@ -119,7 +119,7 @@ func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 		unchanged := advice.NewNote("another member has the same address, so the endpoint lists are not changed")
 		plan.WarnOfFollowUp(pl, v, unchanged.Advise("; afterwards run: %s", advice.ReloadConfig()))
 	} else {
-		pl.Needs = append(pl.Needs, step.EndpointHostsReachable(v, pl.Parting...)...)
+		pl.Needs = append(pl.Needs, step.EndpointHostsReachable(v, pl.Leaving...)...)
 		endpoints := step.UpdateEndpoints(v, plan.EndpointChange{Without: []string{h}})
 		addEndpointStage(pl, v, "remove from the endpoint lists", endpoints)
 	}

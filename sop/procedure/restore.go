@@ -74,7 +74,7 @@ func (p Restore) Traits() plan.ProcedureTraits {
 
 // Plan implements Procedure.
 func (p Restore) Plan(v view.View) (plan.Plan, error) {
-	if err := p.Unsound(); err != nil {
+	if err := p.CheckSnapshot(); err != nil {
 		return plan.Plan{}, err
 	}
 	if len(v.Wanted.Hosts) == 0 {
@@ -134,8 +134,8 @@ func (p Restore) data(note view.Restoring) memberData {
 	return memberData{file: p.File, snapshot: p.Snapshot, record: note}
 }
 
-// Unsound returns a Refusal if the file is not a valid snapshot.
-func (p Restore) Unsound() error {
+// CheckSnapshot returns a Refusal if the file is not a valid snapshot.
+func (p Restore) CheckSnapshot() error {
 	if p.Problem == "" {
 		return nil
 	}

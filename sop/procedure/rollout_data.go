@@ -269,9 +269,9 @@ func (c memberChange) setAside(v view.View, dir string) plan.Step {
 // that neither its process nor its next start uses the directory.
 func servesWithout(h, dir string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.MemberData,
-		Show:    show.OnHost("ls -l /proc/%s/fd", show.PID()),
-		Passing: plan.Electing,
+		Name:      safeguard.MemberData,
+		Show:      show.OnHost("ls -l /proc/%s/fd", show.PID()),
+		WaitsUpTo: plan.Electing,
 		Holds: func(v view.View) error {
 			isInside := func(file string) bool {
 				return isInDir(v, h, file, dir) && !strings.Contains(file, host.AsidePrefix)

@@ -152,8 +152,8 @@ func updatePeerURL(a plan.UpdatePeerURL, needs ...plan.Safeguard) plan.Step {
 			}
 			return nil
 		},
-		Patience: plan.Electing,
-		Etcd:     true,
+		Patience:     plan.Electing,
+		WaitsForEtcd: true,
 	}
 }
 
@@ -310,10 +310,10 @@ func (c memberChange) closeSafeguards(hosts []string, isOnlyOldPort bool) []plan
 
 func listedAsWanted(c memberChange) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.SameList,
-		Show:    show.Shell("etcdctl member list"),
-		Passing: plan.Electing,
-		Holds:   c.isListedAsWanted(),
+		Name:      safeguard.SameList,
+		Show:      show.Shell("etcdctl member list"),
+		WaitsUpTo: plan.Electing,
+		Holds:     c.isListedAsWanted(),
 	}
 }
 

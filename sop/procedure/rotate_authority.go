@@ -34,22 +34,22 @@ import (
 // the same command resumes any interrupted phase. Abandon cancels a rotation before the
 // Sign phase.
 type RotateAuthority struct {
-	Stride view.Stride
+	Phase view.CAPhase
 	// Clients also reissues client certificates that double as server certificates.
 	Clients bool
 	Soak    time.Duration // pause between two members
 	Stamp   string        // timestamp in the name of the archive directory
 }
 
-// Strides returns all phases.
-func Strides() []string {
+// CAPhases returns all phases.
+func CAPhases() []string {
 	return []string{string(view.Trust), string(view.Sign), string(view.Retire), string(view.Abandon),
 		string(plan.RenewCAPhase)}
 }
 
 // String implements Procedure.
 func (p RotateAuthority) String() string {
-	s := journal.RotateAuthorityTitle(p.Stride)
+	s := journal.RotateAuthorityTitle(p.Phase)
 	if p.Clients {
 		s += " -clients"
 	}
@@ -62,7 +62,7 @@ func (p RotateAuthority) Traits() plan.ProcedureTraits {
 		Awaits:    p.awaitsEarlierRun,
 		NextPhase: p.nextPhaseNote,
 	}
-	if p.Stride == view.Sign {
+	if p.Phase == view.Sign {
 		t.CertPurpose = plan.SwitchesCA
 	}
 	return t
@@ -70,11 +70,11 @@ func (p RotateAuthority) Traits() plan.ProcedureTraits {
 
 // Asks implements ScopeWidener: it needs the trust bundles and certificates of members and
 // clients.
-func (p RotateAuthority) Asks(s *view.Scope) { s.Serving, s.Trust = true, true }
+func (p RotateAuthority) Asks(s *view.Scope) { s.ServedCerts, s.Trust = true, true }
 
 // awaitsEarlierRun waits for a member that an interrupted run has just restarted.
 func (p RotateAuthority) awaitsEarlierRun(v view.View) error {
-	if p.Stride == plan.RenewCAPhase {
+	if p.Phase == plan.RenewCAPhase {
 		return nil
 	}
 	return step.RunningMembersAnswer(v)
@@ -82,7 +82,7 @@ func (p RotateAuthority) awaitsEarlierRun(v view.View) error {
 
 // Plan implements Procedure.
 func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
-	if p.Stride == plan.RenewCAPhase {
+	if p.Phase == plan.RenewCAPhase {
 		return planCARenewal(v, p.Stamp)
 	}
 	if !v.Exists() {
@@ -94,20 +94,20 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 	if err := p.checkPhase(v); err != nil {
 		return plan.Plan{}, err
 	}
-	phases := map[view.Stride]func(view.View) plan.Plan{
+	phases := map[view.CAPhase]func(view.View) plan.Plan{
 		view.Trust:   p.planTrust,
 		view.Sign:    p.planSign,
 		view.Retire:  p.planRetire,
 		view.Abandon: p.planRetire,
 	}
-	pl := phases[p.Stride](v)
+	pl := phases[p.Phase](v)
 	pl.Needs = append(rotationSafeguards(), pl.Needs...)
 	pl.Reached = allMembersReachable()
-	if p.Stride != view.Abandon { // Abandon may be the fix for a failed vip-manager
+	if p.Phase != view.Abandon { // Abandon may be the fix for a failed vip-manager
 		pl.Needs = append(pl.Needs, vipManagersRunning(v)...)
 		pl.Reached = append(pl.Reached, vipManagersRunning(v)...)
 	}
-	if p.Stride == view.Sign {
+	if p.Phase == view.Sign {
 		pl.Needs = append(pl.Needs, step.VariablesEqual(varname.CertValidity))
 	}
 	remaining := step.UnlessDone(pl, v)
@@ -124,7 +124,7 @@ func (p RotateAuthority) checkPhase(v view.View) error {
 	}
 	a, r := v.Admin, v.Admin.Rotation
 	hasNext, hasOld := r.Next != nil, r.Old != nil
-	introducesNext := hasNext && !hasOld && (p.Stride == view.Trust || p.Stride == view.Sign)
+	introducesNext := hasNext && !hasOld && (p.Phase == view.Trust || p.Phase == view.Sign)
 	switch {
 	case a.CAProblem != "", a.External:
 		return nil // safeguards report these
@@ -140,16 +140,16 @@ func (p RotateAuthority) checkPhase(v view.View) error {
 		return refuse(advice.Say("put a self-signed CA there, or move files/pki/ca/next elsewhere so that one is created"),
 			"the CA %s in files/pki/ca/next is an intermediate CA, "+
 				"and clients such as Patroni trust it only if they also have its root CA", step.CAName(r.Next))
-	case p.Stride == view.Sign && !hasNext && !hasOld:
+	case p.Phase == view.Sign && !hasNext && !hasOld:
 		return refuse(advice.Say("start one: %s", advice.RotateCA(view.Trust)), "no CA rotation is in progress")
-	case p.Stride == view.Retire && hasNext:
+	case p.Phase == view.Retire && hasNext:
 		return refuse(advice.Say("to continue: %s; to cancel the rotation: %s",
 			advice.RotateCA(view.Sign), advice.RotateCA(view.Abandon)),
 			"the CA %s is not the signing CA yet", step.CAName(r.Next))
-	case p.Stride == view.Abandon && hasOld:
+	case p.Phase == view.Abandon && hasOld:
 		return refuse(howToContinueOrReverse(a),
 			"the CA %s is already the signing CA, so the rotation cannot be cancelled", step.CAName(a.Signer))
-	case p.Stride == view.Abandon && isNextCAInUse(v):
+	case p.Phase == view.Abandon && isNextCAInUse(v):
 		return refuse(advice.Say("to continue: %s, then -ca=retire", advice.RotateCA(view.Sign)),
 			"members or clients have certificates from the CA %s, so it must stay trusted", step.CAName(r.Next))
 	}
@@ -220,10 +220,10 @@ func vipManagersRunning(v view.View) []plan.Safeguard {
 func (p RotateAuthority) nextPhaseNote(v view.View) []advice.Note {
 	r := v.Admin.Rotation
 	switch {
-	case p.Stride == view.Trust && r.Next != nil:
+	case p.Phase == view.Trust && r.Next != nil:
 		return []advice.Note{advice.NewNote("both CAs are trusted").
 			Advise("; once all other clients have files/pki/ca/ca.crt, continue with: %s", advice.RotateCA(view.Sign))}
-	case r.Old != nil && p.Stride != view.Retire:
+	case r.Old != nil && p.Phase != view.Retire:
 		return []advice.Note{advice.Notef("the CA %s is still trusted", step.CAName(r.Old)).
 			Advise("; once no client presents a certificate that it signed, "+
 				"continue with: %s", advice.RotateCA(view.Retire))}

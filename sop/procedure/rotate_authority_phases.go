@@ -91,7 +91,7 @@ func (p RotateAuthority) planRetire(v view.View) plan.Plan {
 	var pl plan.Plan
 	var beforeEdit []plan.Safeguard
 	clientFiles := step.ClientTrustFiles(v)
-	if p.Stride == view.Retire {
+	if p.Phase == view.Retire {
 		pl.Needs = slices.Concat(
 			[]plan.Safeguard{otherClustersRanPhase(view.Sign), membersRenewed(), ownFilesPass(presentsNewCert)},
 			clientsReachable(v),

@@ -88,7 +88,7 @@ func membersUseRotatedFiles() plan.Safeguard {
 
 // otherClustersRanPhase requires that the other clusters that use the CA in files/pki have also run
 // phase s.
-func otherClustersRanPhase(s view.Stride) plan.Safeguard {
+func otherClustersRanPhase(s view.CAPhase) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.OtherClusters, func(v view.View) error {
 		late := v.Admin.Behind[s]
 		if len(late) == 0 {
@@ -96,7 +96,7 @@ func otherClustersRanPhase(s view.Stride) plan.Safeguard {
 		}
 		return &plan.Refusal{
 			Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host",
-				strings.Join(late, ", "), RotateAuthority{Stride: s}),
+				strings.Join(late, ", "), RotateAuthority{Phase: s}),
 			Needed: "every cluster that uses this CA in the same phase",
 			Hint:   advice.Say("first: %s", advice.RotateCA(s).ForGroup(late[0])),
 		}
@@ -159,8 +159,8 @@ func membersTrust() plan.Safeguard {
 // it loads the one on its disk.
 func membersRenewed() plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.MembersRenewed,
-		Passing: plan.Looking,
+		Name:      safeguard.MembersRenewed,
+		WaitsUpTo: plan.Looking,
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)

@@ -123,7 +123,7 @@ func (p RotateAuthority) restartStages(v view.View) []plan.Stage {
 
 // bundleWritten holds when a trust bundle has the content that this phase requires.
 func (p RotateAuthority) bundleWritten(f plan.PEMFile) plan.Condition {
-	if p.Stride == view.Retire || p.Stride == view.Abandon {
+	if p.Phase == view.Retire || p.Phase == view.Abandon {
 		return step.OtherCARemoved(f)
 	}
 	return step.TrustsBothCAs(f)
@@ -183,9 +183,9 @@ func (p RotateAuthority) hasLoadedNewFiles(v view.View, c plan.ClientTLS, signed
 	loaded := step.ClientHasLoaded(c, c.CA, c.Cert)
 	cert := plan.PEMFile{Host: c.Host, Path: c.Cert}
 	switch {
-	case p.Stride != view.Sign && c.CA != "":
+	case p.Phase != view.Sign && c.CA != "":
 		return plan.All(p.bundleWritten(plan.PEMFile{Host: c.Host, Path: c.CA}), loaded)
-	case p.Stride == view.Sign && (slices.Contains(signed, cert) || plan.IsMemberFile(v, cert)):
+	case p.Phase == view.Sign && (slices.Contains(signed, cert) || plan.IsMemberFile(v, cert)):
 		return plan.All(step.NewCASigns, notSignedByOldCA(cert), loaded)
 	}
 	return loaded
@@ -272,7 +272,7 @@ func signedByOldCA(a view.AdminView, certPEM []byte) bool {
 // archiveCA makes the admin host stop trusting the other CA, and moves that CA's files away.
 func (p RotateAuthority) archiveCA() []plan.Step {
 	distrust, archive := plan.TrustOldNoMore, plan.PutOldAside
-	if p.Stride == view.Abandon {
+	if p.Phase == view.Abandon {
 		distrust, archive = plan.TrustNextNoMore, plan.PutNextAside
 	}
 	return []plan.Step{

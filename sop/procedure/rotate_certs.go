@@ -38,7 +38,7 @@ func (p RotateCerts) Traits() plan.ProcedureTraits {
 }
 
 // Asks implements ScopeWidener: it needs the certificate that each member presents.
-func (p RotateCerts) Asks(s *view.Scope) { s.Serving = true }
+func (p RotateCerts) Asks(s *view.Scope) { s.ServedCerts = true }
 
 // Plan implements Procedure. It does not refuse for certificates that expire soon, because
 // it is the remedy for them.
@@ -143,11 +143,11 @@ func (p RotateCerts) planExpired(v view.View) plan.Plan {
 		steps = append(append(steps, issue), writes...)
 	}
 	steps = append(steps, plan.Step{
-		ID:       plan.StepWaitCluster,
-		Title:    "wait until the members answer",
-		Until:    plan.All(guard.QuorumHolds().Holds, guard.HasLeader),
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepWaitCluster,
+		Title:        "wait until the members answer",
+		Until:        plan.All(guard.QuorumHolds().Holds, guard.HasLeader),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	})
 	pl.Stages = []plan.Stage{{Title: "renew all certificates", Steps: steps}}
 	return pl
@@ -174,12 +174,12 @@ func renewMember(v view.View, m view.Member, fresh func(view.KeyPair) plan.Condi
 
 func waitUntilPresented(h string, issued plan.Condition) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitCertServed,
-		Title:    "wait until the member presents it",
-		Host:     h,
-		Until:    plan.All(issued, presentsIssuedCert(h), guard.MemberAnswers(h), guard.HasLeader),
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepWaitCertServed,
+		Title:        "wait until the member presents it",
+		Host:         h,
+		Until:        plan.All(issued, presentsIssuedCert(h), guard.MemberAnswers(h), guard.HasLeader),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 

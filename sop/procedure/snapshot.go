@@ -48,9 +48,9 @@ func (p Snapshot) Traits() plan.ProcedureTraits { return plan.ProcedureTraits{On
 
 // Asks implements ScopeWidener: it needs the logs of the members that are compared.
 func (p Snapshot) Asks(s *view.Scope) {
-	s.Logs = p.Survivors
+	s.RaftLogs = p.Survivors
 	if p.From != "" {
-		s.LogHost = p.From
+		s.RaftLogHost = p.From
 		s.ChosenSnapshot = p.File
 	}
 }
@@ -112,12 +112,12 @@ func (p Snapshot) plan(v view.View, act plan.SaveSnapshot, needs ...plan.Safegua
 
 func (p Snapshot) saveAndVerify(save plan.SaveSnapshot) plan.Step {
 	return plan.Step{
-		ID:       plan.StepSnapshot,
-		Title:    "save and verify",
-		Act:      save,
-		Until:    p.saved,
-		Patience: plan.Saving,
-		Etcd:     true,
+		ID:           plan.StepSnapshot,
+		Title:        "save and verify",
+		Act:          save,
+		Until:        p.saved,
+		Patience:     plan.Saving,
+		WaitsForEtcd: true,
 	}
 }
 
@@ -137,8 +137,8 @@ func (p Snapshot) fetchAndVerify(h, file string, index uint64) plan.Step {
 // quorumHolds requires that the cluster has a quorum when the snapshot is taken.
 func (p Snapshot) quorumHolds() plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.Quorum,
-		Passing: plan.Electing,
+		Name:      safeguard.Quorum,
+		WaitsUpTo: plan.Electing,
 		Holds: func(v view.View) error {
 			n := v.Votes()
 			if n.HasQuorum() && v.Linear {

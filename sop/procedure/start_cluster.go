@@ -169,8 +169,8 @@ func waitForQuorum(started []string) plan.Step {
 			}
 			return guard.HasLeader(v)
 		},
-		Patience: plan.Starting,
-		Etcd:     true,
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}.Reading(fact.OtherHosts(started...))
 }
 
@@ -179,7 +179,7 @@ func whyNoQuorumYet(v view.View, started []string) error {
 	var stayUp []string
 	var exit error
 	for _, h := range started {
-		falling, isDown := errors.AsType[*guard.Falling](guard.MemberComesUp(h)(v))
+		falling, isDown := errors.AsType[*guard.CrashLoop](guard.MemberComesUp(h)(v))
 		if isDown && !wasEndedBySystemd(view.MemberStateOn(v, h)) {
 			exit = falling
 		} else {

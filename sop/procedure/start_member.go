@@ -58,9 +58,9 @@ func recoveryPlan(v view.View, names []string) plan.Plan {
 	for _, h := range names {
 		needs = append(needs, guard.HasMemberData(h))
 	}
-	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: names}
+	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Leaving: names}
 	if v.Linear { // a partitioned voter cannot write, and the others are needed all the more
-		pl.Parting = slices.Concat(names, votersWithoutLeader(v))
+		pl.Leaving = slices.Concat(names, votersWithoutLeader(v))
 	} else {
 		pl.Stages = stopMembersWithoutLog(v, names)
 	}
@@ -185,7 +185,7 @@ func unlessOneExits(c plan.Condition, names []string) plan.Condition {
 	return func(v view.View) error {
 		err := c(v)
 		for _, h := range names {
-			if f, exits := errors.AsType[*guard.Falling](guard.MemberStaysUp(h)(v)); exits && err != nil {
+			if f, exits := errors.AsType[*guard.CrashLoop](guard.MemberStaysUp(h)(v)); exits && err != nil {
 				return f
 			}
 		}
@@ -196,12 +196,12 @@ func unlessOneExits(c plan.Condition, names []string) plan.Condition {
 // StartMemberStep returns the step of a user's procedure that starts a member and waits until it serves.
 func StartMemberStep(v view.View, h string) plan.Step {
 	return plan.Step{
-		ID:       plan.StepStart,
-		Title:    "start etcd",
-		Host:     h,
-		Act:      step.StartUnit(v, h).Act,
-		Until:    plan.All(guard.MemberComesUp(h), followsLeader(h), guard.CaughtUp(h)),
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepStart,
+		Title:        "start etcd",
+		Host:         h,
+		Act:          step.StartUnit(v, h).Act,
+		Until:        plan.All(guard.MemberComesUp(h), followsLeader(h), guard.CaughtUp(h)),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }

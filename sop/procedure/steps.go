@@ -36,7 +36,7 @@ func soakBeforeChange(h string, soak time.Duration, done plan.Condition) plan.St
 		Title:    "soak",
 		Host:     h,
 		Until:    done,
-		Rest:     soak,
+		Soak:     soak,
 		Patience: plan.Settling,
 		Longer:   soak,
 	}

@@ -38,7 +38,7 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 		Needs:     p.safeguards(v),
 		Reached:   []plan.Safeguard{guard.HostsReachable(p.Hosts...)},
 		NoCluster: !v.Linear || p.stopsStrayCluster(v),
-		Parting:   p.Hosts,
+		Leaving:   p.Hosts,
 		Stages:    []plan.Stage{stage("stop etcd", steps...)},
 	}
 	plan.Warn(&pl, v, step.ClientsThatCannotStart(v, p.Hosts)...)

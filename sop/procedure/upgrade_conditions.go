@@ -42,7 +42,7 @@ func hasVersion(name, version string) plan.Condition {
 }
 
 // runsRelease holds when the member on a host responds and runs the given version. A member
-// whose process exits instead is reported as Falling (a crash loop).
+// whose process exits instead is reported as a CrashLoop.
 func runsRelease(name, version string) plan.Condition {
 	up := guard.MemberComesUp(name)
 	return func(v view.View) error {

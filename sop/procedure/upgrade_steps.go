@@ -81,45 +81,45 @@ func (p Upgrade) restart(v view.View, h string, upgraded plan.Condition) plan.St
 
 func enableDowngrade(minor string) plan.Step {
 	return plan.Step{
-		ID:    plan.StepEnableDowngrade,
-		Title: "enable the downgrade to " + minor,
-		Needs: guard.MembershipSafeguards("", guard.EveryVoterAnswers()),
-		Act:   plan.Downgrade{To: minor},
-		Until: plan.AnyOf(clusterVersionIs(minor), downgradingTo(minor)),
-		Etcd:  true,
+		ID:           plan.StepEnableDowngrade,
+		Title:        "enable the downgrade to " + minor,
+		Needs:        guard.MembershipSafeguards("", guard.EveryVoterAnswers()),
+		Act:          plan.Downgrade{To: minor},
+		Until:        plan.AnyOf(clusterVersionIs(minor), downgradingTo(minor)),
+		WaitsForEtcd: true,
 	}
 }
 
 func cancelDowngrade() plan.Step {
 	return plan.Step{
-		ID:    plan.StepCancelDowngrade,
-		Title: "cancel the downgrade",
-		Needs: guard.MembershipSafeguards(""),
-		Act:   plan.CancelDowngrade{},
-		Until: notDowngrading,
-		Etcd:  true,
+		ID:           plan.StepCancelDowngrade,
+		Title:        "cancel the downgrade",
+		Needs:        guard.MembershipSafeguards(""),
+		Act:          plan.CancelDowngrade{},
+		Until:        notDowngrading,
+		WaitsForEtcd: true,
 	}
 }
 
 // waitForClusterVersion waits until the cluster has a minor version, and any further conditions hold.
 func waitForClusterVersion(minor string, also ...plan.Condition) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitClusterVersion,
-		Title:    "wait for cluster version " + minor,
-		Until:    plan.All(clusterVersionIs(minor), plan.All(also...)),
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepWaitClusterVersion,
+		Title:        "wait for cluster version " + minor,
+		Until:        plan.All(clusterVersionIs(minor), plan.All(also...)),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 
 func waitForStorageVersion(minor string) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitStorageVersion,
-		Title:    "wait for storage version " + minor,
-		Until:    storageVersionIs(minor),
-		Patience: plan.Starting,
-		Etcd:     true,
-		Nudge:    true,
+		ID:           plan.StepWaitStorageVersion,
+		Title:        "wait for storage version " + minor,
+		Until:        storageVersionIs(minor),
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
+		NeedsWrites:  true,
 	}
 }
 
@@ -135,8 +135,8 @@ func forceRaftSnapshots(down, up string) []plan.Step {
 	lower := enableDowngrade(down)
 	lower.Title += ", for which members write raft snapshots"
 	waitUntilLowered := waitForClusterVersion(down)
-	waitUntilLowered.Nudge = true
+	waitUntilLowered.NeedsWrites = true
 	waitUntilRaised := waitForClusterVersion(up, storageVersionIs(up))
-	waitUntilRaised.Nudge = true
+	waitUntilRaised.NeedsWrites = true
 	return []plan.Step{lower, waitUntilLowered, cancelDowngrade(), waitUntilRaised}
 }

@@ -149,7 +149,7 @@ func lostSettings(p plan.Procedure, back advice.Command) []string {
 	_, installsEnv := plan.ProcedureAs[InstallClientEnv](p)
 	rotation, rotates := plan.ProcedureAs[RotateAuthority](p)
 	switch {
-	case rotates && !back.IsCall() && (rotation.Stride == view.Sign || rotation.Stride == view.Retire):
+	case rotates && !back.IsCall() && (rotation.Phase == view.Sign || rotation.Phase == view.Retire):
 		return []string{"the old CA as the signing CA: that takes a rotation in the other direction, " +
 			"which docs/tasks/certificates.md describes"}
 	case reloads && reload.Settings:

@@ -59,7 +59,7 @@ func (p *part) planBlock(v view.View) (plan.Plan, error) {
 		last.Steps = append(last.Steps, p.soak(name, soak))
 	}
 	pl.Stages = append(stages, last)
-	pl.NoCluster, pl.Parting = !v.Linear, []string{name}
+	pl.NoCluster, pl.Leaving = !v.Linear, []string{name}
 	plan.ForbidOutage(&pl)
 	return pl, nil
 }
@@ -91,9 +91,9 @@ func (p *part) stepInBlock(s *Step) plan.Step {
 	stop := p.steps[0]
 	planned := p.planStep(s)
 	planned.Needs = append(planned.Needs, plan.Safeguard{
-		Name:  safeguard.StaysStopped,
-		Holds: guard.UnitStopped(stop.host),
-		Also:  []string{stop.host},
+		Name:       safeguard.StaysStopped,
+		Holds:      guard.UnitStopped(stop.host),
+		OtherHosts: []string{stop.host},
 	})
 	if s.kind == waitStep {
 		planned = planned.Reading(fact.OtherHosts(stop.host))

@@ -293,7 +293,7 @@ func (e *execution) passedOnTo(s *Step) (needs []plan.Safeguard) {
 func (e *execution) safeguardOf(c Check) plan.Safeguard {
 	s := plan.Safeguard{Name: c.Name, Risk: c.Risk}
 	if name := c.observedHost(); name != "" {
-		s.Also = []string{name}
+		s.OtherHosts = []string{name}
 	}
 	s.Holds = func(v view.View) error {
 		err := e.evaluate(c, v)

@@ -99,7 +99,7 @@ func maintenanceTargets() []Target {
 		About: "Members keep their keys, and no connection is closed. They are renewed one at a time, or all at once " +
 			"if expired certificates lock members out. The certificates of clients are listed, but not renewed.",
 		Flags: append(procedureFlags(
-			choice("ca", procedure.Strides()...).about("phase of replacing the CA: trust, then sign, then retire; "+
+			choice("ca", procedure.CAPhases()...).about("phase of replacing the CA: trust, then sign, then retire; "+
 				"abandon rolls back before sign; renew extends a CA that has expired"),
 			beside(boolean("clients"), "ca").about("with -ca=sign: also reissue client certificates that are "+
 				"valid for servers too, such as PostgreSQL's"),
@@ -184,7 +184,7 @@ func buildCompact(ctx context.Context, b Builder) (plan.Procedure, error) {
 }
 
 func checkRotateCerts(given Flags) error {
-	if given.Bool("clients") && view.Stride(given.Text("ca")) != view.Sign {
+	if given.Bool("clients") && view.CAPhase(given.Text("ca")) != view.Sign {
 		return errors.New("-clients requires -ca=sign")
 	}
 	return nil
@@ -193,7 +193,7 @@ func checkRotateCerts(given Flags) error {
 func buildRotateCerts(_ context.Context, b Builder) (plan.Procedure, error) {
 	if b.Has("ca") {
 		return procedure.RotateAuthority{
-			Stride:  view.Stride(b.Text("ca")),
+			Phase:   view.CAPhase(b.Text("ca")),
 			Clients: b.Bool("clients"),
 			Soak:    b.soak(),
 			Stamp:   b.stamp(),

@@ -45,7 +45,7 @@ type AdminView struct {
 	RotationProblem string
 	// Behind are the other groups that use the CA in files/pki, by the rotation phase that
 	// they have not completed.
-	Behind map[Stride][]string
+	Behind map[CAPhase][]string
 	// Issued are the PEM certificates in files/pki/etcd, by member name.
 	Issued map[string][]byte
 	// IssuedAt is when each of them was written.
@@ -115,8 +115,8 @@ type AdminView struct {
 
 	// The clients.
 
-	// Debts are the hosts with a pending update of their endpoint lists.
-	Debts []string
+	// PendingUpdates are the hosts with a pending update of their endpoint lists.
+	PendingUpdates []string
 	// Clients records this admin host's changes to Patroni and vip-manager.
 	Clients             ClientRecord
 	RecordedClientHosts []ClientHost
@@ -266,15 +266,15 @@ type ParsedInventory struct {
 	members     []inventory.ReportHost // see FilesWithVariables
 }
 
-// A Stride is a phase of a CA rotation.
-type Stride string
+// A CAPhase is a phase of a CA rotation.
+type CAPhase string
 
 // The phases of a CA rotation.
 const (
-	Trust   Stride = "trust"
-	Sign    Stride = "sign"
-	Retire  Stride = "retire"
-	Abandon Stride = "abandon"
+	Trust   CAPhase = "trust"
+	Sign    CAPhase = "sign"
+	Retire  CAPhase = "retire"
+	Abandon CAPhase = "abandon"
 )
 
 // OwnFiles are the TLS files that the environment or the inventory specifies for this

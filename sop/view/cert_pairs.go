@@ -98,7 +98,7 @@ func (v View) HasOwnTLSFiles(h string) bool {
 }
 
 // IsRebuilt reports whether the run creates a cluster, and a host has the files of a former member.
-func (v View) IsRebuilt(h string) bool { return v.Founding && v.HasFormerMember(h) }
+func (v View) IsRebuilt(h string) bool { return v.CreatesCluster && v.HasFormerMember(h) }
 
 // certSiblings returns the hosts whose TLS files are the model for those of h.
 func certSiblings(v View, h string) (hosts []string) {

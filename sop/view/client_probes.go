@@ -57,7 +57,7 @@ func (s Scope) ProbeClients(memberHosts ...string) Scope {
 // ProbeVIPManagers is ProbeClients for the vip-manager on the Scope's Host, or for those on its
 // other hosts if it has no Host. Without those too, it probes all.
 func (s Scope) ProbeVIPManagers() Scope {
-	s.probesClients, s.probesOnlyVIPManagers, s.Still = true, true, false // only members that answer are probed
+	s.probesClients, s.probesOnlyVIPManagers, s.KeepsMembers = true, true, false // only members that answer are probed
 	return s
 }
 
@@ -71,7 +71,7 @@ func ProbesClient(s Scope, host string, kind clients.Kind) bool {
 	case s.Host != "":
 		return s.Host == host
 	}
-	return s.AllHosts || len(s.Also) == 0 || slices.Contains(s.Also, host)
+	return s.AllHosts || len(s.OtherHosts) == 0 || slices.Contains(s.OtherHosts, host)
 }
 
 // ProbesClients reports whether a Scope comes from ProbeClients.

@@ -182,9 +182,9 @@ type ClientRecord struct {
 
 // A PatroniRecord records the last reload of Patroni on a host.
 type PatroniRecord struct {
-	Owed bool      `json:"owed,omitempty"` // its file was edited, and it has not been reloaded since
-	Told time.Time `json:"told,omitzero"`  // time of the last reload
-	Sum  string    `json:"sum,omitempty"`  // hex SHA-256 of the file that Patroni read then
+	Owed       bool      `json:"owed,omitempty"` // its file was edited, and it has not been reloaded since
+	ReloadedAt time.Time `json:"told,omitzero"`  // time of the last reload
+	Sum        string    `json:"sum,omitempty"`  // hex SHA-256 of the file that Patroni read then
 	// Leader and Timeline are the leader's host and the timeline of its PostgreSQL cluster
 	// at that time; empty if unknown.
 	Leader   string `json:"leader,omitempty"`

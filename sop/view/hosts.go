@@ -25,9 +25,9 @@ type HostView struct {
 	Facts        host.Facts
 	LastQuestion host.Question // the query of the observation at Taken
 	Taken        time.Time
-	// Glimpsed is the time of the last partial observation (see Glimpse); zero if there was
+	// PartTaken is the time of the last partial observation (see HostPart); zero if there was
 	// none since Taken.
-	Glimpsed time.Time
+	PartTaken time.Time
 	// Skew is how far the host's clock is ahead of the admin host's.
 	Skew time.Duration
 
@@ -45,7 +45,7 @@ type HostView struct {
 
 	// Its network.
 
-	// Connections are the results of the last probes for Scope.Reach or Scope.Shake.
+	// Connections are the results of the last probes for Scope.PeerPorts or Scope.Handshakes.
 	Connections   []ClientProbe
 	PacketFilters []PacketFilter // read only if a client cannot connect
 	Routes        []Route        // see observe.traceRoutes
@@ -81,8 +81,8 @@ func AccessAdvice(h HostView, ifDown string) string {
 
 // LastObserved returns the time of the last full or partial observation of the host.
 func (h HostView) LastObserved() time.Time {
-	if h.Glimpsed.After(h.Taken) {
-		return h.Glimpsed
+	if h.PartTaken.After(h.Taken) {
+		return h.PartTaken
 	}
 	return h.Taken
 }

@@ -95,9 +95,9 @@ type View struct {
 	// WaivedSafeguards are the safeguards that the run waives, for plans that depend on them.
 	WaivedSafeguards []string
 	// Recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
-	Recovering bool
-	Restoring  bool // the procedure is a restore
-	Founding   bool // see plan.ProcedureTraits.Founds
+	Recovering     bool
+	Restoring      bool // the procedure is a restore
+	CreatesCluster bool // see plan.ProcedureTraits.CreatesCluster
 	// BadDonors says, by host, why this run could not make a snapshot of the data there.
 	BadDonors map[string]string
 	// FailedAttempts are the steps of this run's earlier plans that have failed; see plan.HasFailed.
@@ -194,8 +194,8 @@ type DataRuleSet uint8
 // ErrInventory means that the inventory cannot be used.
 var ErrInventory = errors.New("inventory")
 
-// ErrGround is an infrastructure error: a lab, SSH or Docker failed.
-var ErrGround = errors.New("infrastructure error")
+// ErrInfrastructure is an infrastructure error: a lab, SSH or Docker failed.
+var ErrInfrastructure = errors.New("infrastructure error")
 
 // An Attempt is a step with the host or the Patroni scope that it acts on.
 type Attempt struct{ StepID, Host, Prefix string }

@@ -143,7 +143,7 @@ func TestAdminStateOpens(t *testing.T) {
 	a := v.Admin
 
 	require.Equal(t, "cc3f432692cf1add", view.ID(a.ClusterID))
-	require.Equal(t, []string{"10.10.10.9"}, a.Debts, "pending updates")
+	require.Equal(t, []string{"10.10.10.9"}, a.PendingUpdates, "pending updates")
 	require.Contains(t, a.Added, "10.10.10.13")
 	requireWhole(t, read(t, filepath.Join(site.State, "restore.etcd")), a.Restoring)
 	requireWhole(t, record, a.Snapshot)
@@ -223,6 +223,6 @@ func TestExitStatuses(t *testing.T) {
 	require.Equal(t, 2, output.ExitStatus(view.ErrInventory, false))
 	require.Equal(t, 3, output.ExitStatus(refusal, false))
 	require.Equal(t, 4, output.ExitStatus(engine.ErrUndecided, true))
-	require.Equal(t, 5, output.ExitStatus(view.ErrGround, false))
+	require.Equal(t, 5, output.ExitStatus(view.ErrInfrastructure, false))
 	require.Equal(t, 130, output.ExitStatus(plan.ErrInterrupted, true))
 }

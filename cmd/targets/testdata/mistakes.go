@@ -79,7 +79,7 @@ func (d drain) planOnlyForLeader(v sop.View) (sop.Plan, error) {
 
 // planCrash has a step that panics in the goroutine of its host, where the run holds the lock.
 func planCrash(sop.View) (sop.Plan, error) {
-	step := sop.Step{ID: "wait", Title: "wait", Host: "10.10.10.10", Abreast: true, Until: func(sop.View) error {
+	step := sop.Step{ID: "wait", Title: "wait", Host: "10.10.10.10", InParallel: true, Until: func(sop.View) error {
 		if strings.Contains(string(debug.Stack()), "runLanes") {
 			panic("a bug")
 		}

@@ -209,7 +209,7 @@ func TestRotateCertificates(t *testing.T) {
 	served := func() map[string]string {
 		o := rig.Operator("look")
 		defer o.Site.Close()
-		v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true, Serving: true})
+		v, err := o.Site.Observe(t.Context(), view.Scope{AllHosts: true, ServedCerts: true})
 		require.NoError(t, err)
 		all := map[string]string{}
 		for _, m := range v.Members {

@@ -149,7 +149,7 @@ func TestRotateCA(t *testing.T) {
 		require.NoError(t, err)
 		return &caller{name: name, rig: rig, ca: trust, cert: p.CertPEM, key: p.KeyPEM}
 	}
-	trust, sign, retire := procedure.RotateAuthority{Stride: view.Trust}, procedure.RotateAuthority{Stride: view.Sign}, procedure.RotateAuthority{Stride: view.Retire, Stamp: plan.Stamp(time.Now())}
+	trust, sign, retire := procedure.RotateAuthority{Phase: view.Trust}, procedure.RotateAuthority{Phase: view.Sign}, procedure.RotateAuthority{Phase: view.Retire, Stamp: plan.Stamp(time.Now())}
 	refused := func(p plan.Procedure, safeguard string) {
 		t.Helper()
 		_, err := labtest.Run(t, rig, p)

@@ -206,7 +206,7 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 		labtest.MustRun(t, rig, procedure.MoveLeadership{From: labtest.Observe(t, rig).HostOf(leader)})
 	}
 	labtest.Crash(t, rig, h11)
-	v := look(t, rig, view.Scope{AllHosts: true, Logs: true})
+	v := look(t, rig, view.Scope{AllHosts: true, RaftLogs: true})
 	hv, _ := v.Host(h11)
 	require.Empty(t, hv.LogProblem)
 	state, entries := readWAL(t, filepath.Join(rig.Lab.Root(h11), config.DefaultDataDir, "member/wal"))
@@ -223,7 +223,7 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 	damaged := 0
 	for _, n := range []int{end, end - 1, end - 9, end - 40, end - 300, end - 1000, end - end%512, end - end%512 - 512} {
 		require.NoError(t, os.WriteFile(at, append(bytes.Clone(content[:n]), make([]byte, 4096)...), 0o600))
-		hv, _ := look(t, rig, view.Scope{AllHosts: true, Logs: true}).Host(h11)
+		hv, _ := look(t, rig, view.Scope{AllHosts: true, RaftLogs: true}).Host(h11)
 		state, entries, err := tryWAL(filepath.Dir(at))
 		if err != nil { // part of a sector is missing, which a crash cannot cause
 			require.Contains(t, hv.LogProblem, "checksum is wrong", "%v", err)

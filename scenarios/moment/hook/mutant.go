@@ -173,8 +173,8 @@ func Mutants() []Mutant {
 	}
 }
 
-// Spoil applies the mutant to the requests that a site sends to its hosts.
-func (m Mutant) Spoil(s *observe.Site) {
+// InjectInto applies the mutant to the requests that a site sends to its hosts.
+func (m Mutant) InjectInto(s *observe.Site) {
 	if m.site != nil {
 		m.site(s)
 	}

@@ -45,8 +45,8 @@ func MutantNamed(name string) (Mutant, error) {
 	return Mutant{}, fmt.Errorf("there is no mutant %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-// Spoil applies the mutant to the requests that a site sends to its hosts.
-func (m Mutant) Spoil(s *observe.Site) { m.bug.Spoil(s) }
+// InjectInto applies the mutant to the requests that a site sends to its hosts.
+func (m Mutant) InjectInto(s *observe.Site) { m.bug.InjectInto(s) }
 
 // Unary is the mutant's gRPC interceptor.
 func (m Mutant) Unary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {

@@ -99,7 +99,7 @@ func TestWhoWritesAWrongConf(t *testing.T) {
 		want string
 	}{{drawer{}, wrong}, {drawer{config.ConfPath: []byte("name: etcd-4\n")}, right}} {
 		site := &observe.Site{Hosts: func(inventory.Host) (host.Host, error) { return c.disk, nil }}
-		m.Spoil(site)
+		m.InjectInto(site)
 		h, err := site.Hosts(inventory.Host{})
 		require.NoError(t, err)
 		require.NoError(t, h.Do(t.Context(), host.WriteFile{Path: config.ConfPath, Content: []byte(right)}))
@@ -113,8 +113,8 @@ func TestWhoWritesAWrongConf(t *testing.T) {
 func TestMutantsOfOneProcedureLeaveOthersAlone(t *testing.T) {
 	m, err := MutantNamed("ca-without-restart")
 	require.NoError(t, err)
-	require.IsNotType(t, procedure.RotateAuthority{}, m.Procedure(procedure.RotateAuthority{Stride: view.Trust}))
-	require.IsType(t, procedure.RotateAuthority{}, m.Procedure(procedure.RotateAuthority{Stride: view.Sign}))
+	require.IsNotType(t, procedure.RotateAuthority{}, m.Procedure(procedure.RotateAuthority{Phase: view.Trust}))
+	require.IsType(t, procedure.RotateAuthority{}, m.Procedure(procedure.RotateAuthority{Phase: view.Sign}))
 	for _, m := range Mutants() {
 		require.True(t, m.bug.Of == "" || scenario.ProcedureOf(m.bug.Of).Steps != nil, "%s is of %s", m.Name, m.bug.Of)
 	}

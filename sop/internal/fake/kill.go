@@ -181,10 +181,10 @@ func Sweeps() []sweep {
 		}, Procedure: func(g *Rig) func() plan.Procedure {
 			return always(procedure.RotateCerts{Since: time.Now()})(g)
 		}},
-		{Name: "trust another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3) }, Procedure: always(procedure.RotateAuthority{Stride: view.Trust, Soak: time.Second})},
-		{Name: "sign with another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Stride: view.Sign, Clients: true})},
-		{Name: "retire a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting(); g.Signing() }, Procedure: always(procedure.RotateAuthority{Stride: view.Retire, Stamp: "20260102T150405Z"})},
-		{Name: "abandon a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Stride: view.Abandon, Stamp: "20260102T150405Z"})},
+		{Name: "trust another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3) }, Procedure: always(procedure.RotateAuthority{Phase: view.Trust, Soak: time.Second})},
+		{Name: "sign with another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Phase: view.Sign, Clients: true})},
+		{Name: "retire a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting(); g.Signing() }, Procedure: always(procedure.RotateAuthority{Phase: view.Retire, Stamp: "20260102T150405Z"})},
+		{Name: "abandon a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Phase: view.Abandon, Stamp: "20260102T150405Z"})},
 		{Name: "reload and restart", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
 			m := g.World.Machines[Hosts[1]]

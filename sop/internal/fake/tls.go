@@ -157,9 +157,9 @@ func (g *Rig) Certs() {
 }
 
 // RotationPhase runs one phase of a CA rotation.
-func (g *Rig) RotationPhase(s view.Stride) {
+func (g *Rig) RotationPhase(s view.CAPhase) {
 	g.T.Helper()
-	g.Must(procedure.RotateAuthority{Stride: s, Clients: s == view.Sign, Stamp: StampNow()})
+	g.Must(procedure.RotateAuthority{Phase: s, Clients: s == view.Sign, Stamp: StampNow()})
 	time.Sleep(15 * time.Second)
 }
 

@@ -54,7 +54,7 @@ func mayBeServingHint(name string) advice.Text {
 
 // QuorumHolds requires that a quorum has just confirmed the member list.
 func QuorumHolds() plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.Quorum, Passing: plan.Electing,
+	return plan.Safeguard{Name: safeguard.Quorum, WaitsUpTo: plan.Electing,
 		Holds: func(v view.View) error {
 			if v.Linear && v.Votes().HasQuorum() {
 				return nil
@@ -86,8 +86,8 @@ func QuorumHolds() plan.Safeguard {
 // from the others.
 func OneCluster(except ...string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.OneCluster,
-		Passing: plan.Electing,
+		Name:      safeguard.OneCluster,
+		WaitsUpTo: plan.Electing,
 		Holds: func(v view.View) error {
 			if err := CheckLeadersDistinct(v); err != nil {
 				return err
@@ -213,8 +213,8 @@ func ClusterIDAsRecorded() plan.Safeguard {
 // SameMemberList requires that every voter reports the same member list.
 func SameMemberList(except ...string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.SameList,
-		Passing: plan.Looking,
+		Name:      safeguard.SameList,
+		WaitsUpTo: plan.Looking,
 		Holds: func(v view.View) error {
 			for _, m := range v.LivingVoters() {
 				h, l := v.HostOf(m), v.LookOf(m.ID)

@@ -9,9 +9,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// Falling is the error for a member in a crash loop: its process exits each time systemd
+// CrashLoop is the error for a member in a crash loop: its process exits each time systemd
 // starts it.
-type Falling struct {
+type CrashLoop struct {
 	Host, Unit string
 	State      string // state of the unit, and exit status of its process
 	Failed     bool   // systemd has stopped restarting it
@@ -19,7 +19,7 @@ type Falling struct {
 }
 
 // Error says how the unit has ended. The error of a run adds what etcd has logged.
-func (f *Falling) Error() string {
+func (f *CrashLoop) Error() string {
 	what := "is in a crash loop"
 	if f.Failed {
 		what = "has exited"
@@ -28,10 +28,10 @@ func (f *Falling) Error() string {
 }
 
 // Unwrap returns the endpoint's error.
-func (f *Falling) Unwrap() error { return f.Err }
+func (f *CrashLoop) Unwrap() error { return f.Err }
 
 // MemberComesUp holds when the member on a host answers and has published its name. If its process
-// exits instead, the error is a Falling.
+// exits instead, the error is a CrashLoop.
 func MemberComesUp(name string) plan.Condition {
 	serves := plan.All(MemberAnswers(name), MemberStarted(name))
 	return func(v view.View) error {
@@ -43,7 +43,7 @@ func MemberComesUp(name string) plan.Condition {
 	}
 }
 
-// withExit wraps an error in a Falling if the unit on a host has failed, or waits to be started again.
+// withExit wraps an error in a CrashLoop if the unit on a host has failed, or waits to be started again.
 func withExit(v view.View, name string, err error) error {
 	facts, ferr := view.HostFacts(v, name)
 	if ferr != nil {
@@ -54,7 +54,7 @@ func withExit(v view.View, name string, err error) error {
 	if !failed && u.Sub != "auto-restart" {
 		return err
 	}
-	return &Falling{
+	return &CrashLoop{
 		Host:   name,
 		Unit:   v.UnitName(name),
 		State:  u.Active + ", " + u.Sub + ExitStatusSuffix(u),
@@ -69,7 +69,7 @@ func MemberStaysUp(name string) plan.Condition {
 	return func(v view.View) error {
 		err := MemberComesUp(name)(v)
 		if u := v.HostOrZero(name).Facts.Units[v.UnitName(name)]; err != nil && u.Active == "inactive" {
-			return &Falling{
+			return &CrashLoop{
 				Host:   name,
 				Unit:   v.UnitName(name),
 				State:  "inactive, as after the removal of its member",
@@ -99,7 +99,7 @@ const (
 // ShouldGiveUp records the result of an observation, and reports whether the wait should be
 // abandoned.
 func (f *ExitCounter) ShouldGiveUp(why error, now time.Time) bool {
-	falling, down := errors.AsType[*Falling](why)
+	falling, down := errors.AsType[*CrashLoop](why)
 	switch {
 	case !down:
 		f.downSince = time.Time{}

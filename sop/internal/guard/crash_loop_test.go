@@ -42,7 +42,7 @@ func TestCrashLoop(t *testing.T) {
 			return guard.MemberComesUp(fake.Hosts[1])(v)
 		}
 		starting, falling, failed := as("activating", "start", 0), as("activating", "auto-restart", 2), as("failed", "failed", 1)
-		var f *guard.Falling
+		var f *guard.CrashLoop
 		require.False(g.T, errors.As(starting, &f))
 		require.ErrorContains(g.T, falling, "is in a crash loop (activating, auto-restart, exit status 2)")
 		require.ErrorContains(g.T, falling, "is in a crash loop")
@@ -77,7 +77,7 @@ func TestCrashLoopDuringCreate(t *testing.T) {
 		g.World.Machines[fake.Hosts[2]].Broken = 1
 		p, began := g.Create(), time.Now()
 		_, err := g.Operator().Do(p)
-		var f *guard.Falling
+		var f *guard.CrashLoop
 		require.ErrorAs(g.T, err, &f)
 		require.Equal(g.T, fake.Hosts[2], f.Host)
 		require.ErrorContains(g.T, err, "journalctl -u etcd.service")
@@ -96,7 +96,7 @@ func TestCrashLoopDuringRestart(t *testing.T) {
 		g.Lead(fake.Hosts[0])
 		time.Sleep(6 * time.Second)
 		_, err := g.Operator().Do(procedure.Restart{Since: since})
-		var f *guard.Falling
+		var f *guard.CrashLoop
 		require.ErrorAs(g.T, err, &f)
 		require.Equal(g.T, fake.Hosts[1], f.Host)
 		require.ErrorContains(g.T, err, "exit status 2")

@@ -187,7 +187,7 @@ func wantedCAFile(v view.View, name string) []byte {
 	var from []string
 	if r := v.Admin.Restoring; r != nil && !r.Done {
 		from = r.SettingsFrom
-	} else if v.Founding {
+	} else if v.CreatesCluster {
 		former, _ := plan.FormerMemberConfigs(v) // same-settings reports the errors
 		for _, m := range former {
 			from = append(from, m.Host)

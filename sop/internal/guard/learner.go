@@ -101,9 +101,9 @@ func LearnerNotStuck(name string) plan.Condition {
 // up.
 func LearnerInSync(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.LearnerAlive,
-		Passing: plan.Electing,
-		Holds:   LearnerCaughtUp(name),
+		Name:      safeguard.LearnerAlive,
+		WaitsUpTo: plan.Electing,
+		Holds:     LearnerCaughtUp(name),
 	}
 }
 

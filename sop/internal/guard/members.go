@@ -138,9 +138,9 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 // EtcdStopped checks that etcd is stopped, so that no data is moved while a process uses it.
 func EtcdStopped(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.Stopped,
-		Passing: plan.Looking,
-		Ports:   true,
+		Name:      safeguard.Stopped,
+		WaitsUpTo: plan.Looking,
+		Ports:     true,
 		Holds: func(v view.View) error {
 			if err := UnitStopped(name)(v); err != nil {
 				return err

@@ -162,8 +162,8 @@ func SettledToAdd() plan.Safeguard {
 
 func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.Settled,
-		Passing: plan.Settling,
+		Name:      safeguard.Settled,
+		WaitsUpTo: plan.Settling,
 		Holds: func(v view.View) error {
 			if len(settledVoters(v)) >= enough(v, len(v.Voters())) {
 				return nil
@@ -207,8 +207,8 @@ const maxVoterLag = 10 * plan.MaxLag
 // slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
 func VotersKeepUp(except ...string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.VotersKeepUp,
-		Passing: plan.Settling,
+		Name:      safeguard.VotersKeepUp,
+		WaitsUpTo: plan.Settling,
 		Holds: func(v view.View) error {
 			leader, ok := v.Leader()
 			if !ok {

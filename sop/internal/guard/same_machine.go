@@ -29,7 +29,7 @@ func machinesDistinct(pl plan.Plan) plan.Safeguard {
 
 func newMemberHosts(pl plan.Plan) (names []string) {
 	for _, s := range pl.Steps() {
-		if t := plan.TraitsOfAction(s.Act); t.AddsMember || t.FoundsCluster {
+		if t := plan.TraitsOfAction(s.Act); t.AddsMember || t.CreatesCluster {
 			names = append(names, t.Host)
 		}
 	}

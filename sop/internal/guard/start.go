@@ -23,7 +23,7 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 	var writes []plan.Step // the open steps so far that write a configuration or a unit
 	var stopped, started, relisted []string
 	safeguards := restartSafeguards
-	founds := slices.ContainsFunc(p.Steps(), func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).FoundsCluster })
+	founds := slices.ContainsFunc(p.Steps(), func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).CreatesCluster })
 	if founds {
 		safeguards = StartSafeguards
 	}

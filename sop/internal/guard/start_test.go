@@ -67,7 +67,7 @@ func TestNoProcedureStartsWithADangerousSetting(t *testing.T) {
 		g.AddSettings("force-new-cluster: true", fake.Hosts[0])
 		for _, p := range []plan.Procedure{
 			procedure.Restart{Since: time.Now()}, procedure.ReloadConfig{Restart: true, Since: time.Now()}, procedure.Upgrade{Version: "3.7.3"}, restartByHand{time.Now()},
-			procedure.RotateAuthority{Stride: "trust", Stamp: fake.StampNow()},
+			procedure.RotateAuthority{Phase: "trust", Stamp: fake.StampNow()},
 		} {
 			g.Refusal(g.Operator(), p, "safe-settings")
 		}

@@ -79,10 +79,10 @@ func (p Paused) patroni() show.Patroni {
 // StateSafeguard checks that a paused scope is still in the state that the steps before have waited for.
 func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View) error) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.PostgresLeader,
-		Show:    show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOfScope(v, prefix) }),
-		Also:    hosts,
-		Passing: plan.Settling,
+		Name:       safeguard.PostgresLeader,
+		Show:       show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOfScope(v, prefix) }),
+		OtherHosts: hosts,
+		WaitsUpTo:  plan.Settling,
 		Holds: func(v view.View) error {
 			p, _ := PausedScope(v, prefix)
 			if err := holds(p, v); err != nil {

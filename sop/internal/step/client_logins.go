@@ -68,7 +68,7 @@ func preparePatronis(v view.View, p health.PostgresView) (r EndpointUpdate) {
 // isReloadUnconfirmed reports whether an interrupted run has reloaded a Patroni, and has not checked the result.
 func isReloadUnconfirmed(v view.View, name string) bool {
 	reload := v.Admin.Clients.Patroni[name]
-	isRecent := v.Taken.Sub(reload.Told) <= RecheckWindow
+	isRecent := v.Taken.Sub(reload.ReloadedAt) <= RecheckWindow
 	return isRecent && !reload.Applied && !reload.Owed
 }
 
@@ -117,7 +117,7 @@ func waitUntilPatroniIsIn(v view.View, p health.PostgresView, name string) plan.
 			if err != nil {
 				return err
 			}
-			if !health.ReloadApplied(v, v.HostOrZero(name), m, v.Admin.Clients.Patroni[name].Told) {
+			if !health.ReloadApplied(v, v.HostOrZero(name), m, v.Admin.Clients.Patroni[name].ReloadedAt) {
 				return fmt.Errorf("etcd has not been contacted by Patroni on %s since its reload", name)
 			}
 			return nil
@@ -258,7 +258,7 @@ func WhyLoginIsNotLoaded(v view.View, c plan.ClientCredentials) string {
 	reload := v.Admin.Clients.Patroni[c.Host]
 	hasWorked := isReloadable && reload.Sum != ""
 	for _, file := range client.Files(h.Facts) {
-		wasReloaded := hasWorked && reload.Told.Add(h.Skew).After(h.Facts.Files[file].Changed)
+		wasReloaded := hasWorked && reload.ReloadedAt.Add(h.Skew).After(h.Facts.Files[file].Changed)
 		if !wasReloaded && StartedAfterChange(c.Host, client.Unit, file)(v) != nil {
 			return fmt.Sprintf("%s was started before %s was changed", client.Unit, file)
 		}

@@ -445,7 +445,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 		}
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
-		require.Equal(g.T, []string{fake.PgHosts[1]}, v.Admin.Debts)
+		require.Equal(g.T, []string{fake.PgHosts[1]}, v.Admin.PendingUpdates)
 		require.Contains(g.T, strings.Join(report.ReportOf(v).Findings, "\n"), "pending update: the endpoint lists on "+fake.PgHosts[1])
 		m.Reach = true
 		v, err = g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
@@ -459,7 +459,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 		require.Equal(g.T, []string{"10.10.10.14:2379"}, got)
 		v, err = g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
-		require.Empty(g.T, v.Admin.Debts)
+		require.Empty(g.T, v.Admin.PendingUpdates)
 	})
 }
 
@@ -516,7 +516,7 @@ func TestClientsThatCannotFollow(t *testing.T) {
 		require.Equal(g.T, text, m.Text(config.PatroniPath))
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
-		require.Equal(g.T, []string{fake.PgHosts[1]}, v.Admin.Debts, "%s", res.Plan.Text(res.View))
+		require.Equal(g.T, []string{fake.PgHosts[1]}, v.Admin.PendingUpdates, "%s", res.Plan.Text(res.View))
 		require.Contains(g.T, strings.Join(report.ReportOf(v).Findings, "\n"), "references-editable")
 	})
 }

@@ -175,10 +175,10 @@ func hasOnlyManagedClients(v view.View, address string) bool {
 // client may fail over to each of them. A member's own host does not count: etcd connects to itself.
 func OldPortsIdle(hosts []string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name:    safeguard.StaleClients,
-		Show:    show.OnHost("ss -tn sport = :%s", oldClientPort()),
-		Passing: plan.Settling,
-		Also:    hosts,
+		Name:       safeguard.StaleClients,
+		Show:       show.OnHost("ss -tn sport = :%s", oldClientPort()),
+		WaitsUpTo:  plan.Settling,
+		OtherHosts: hosts,
 		Holds: func(v view.View) error {
 			for _, name := range hosts {
 				others := slices.DeleteFunc(slices.Sorted(maps.Keys(oldPortCallers(v, name))), func(from string) bool {
@@ -204,10 +204,10 @@ func OldPortsIdle(hosts []string) plan.Safeguard {
 // know the new ports.
 func PatroniKnowsNewPort(name string, hosts []string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name:    safeguard.PatroniKnows,
-		Show:    show.OnHost("ss -tn sport = :%s", oldClientPort()),
-		Passing: plan.Following,
-		Also:    hosts,
+		Name:       safeguard.PatroniKnows,
+		Show:       show.OnHost("ss -tn sport = :%s", oldClientPort()),
+		WaitsUpTo:  plan.Following,
+		OtherHosts: hosts,
 		Holds: func(v view.View) error {
 			uptime, _ := plan.EtcdUptime(v, name)
 			left := PatroniDiscoveryTime(v) - uptime

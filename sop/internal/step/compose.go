@@ -57,7 +57,7 @@ func mountWarnings(v view.View, p plan.Plan) (all []advice.Note) {
 // InParallel marks steps so that those on different hosts run in parallel.
 func InParallel(steps []plan.Step) []plan.Step {
 	for i := range steps {
-		steps[i].Abreast = true
+		steps[i].InParallel = true
 	}
 	return steps
 }
@@ -65,7 +65,7 @@ func InParallel(steps []plan.Step) []plan.Step {
 // Batched marks steps so that consecutive ones on the same host are sent as one batch.
 func Batched(steps ...plan.Step) []plan.Step {
 	for i := range steps {
-		steps[i].Together = true
+		steps[i].Batched = true
 	}
 	return steps
 }

@@ -118,13 +118,13 @@ func UpdateEndpoints(v view.View, c plan.EndpointChange) EndpointUpdate {
 				title = "update " + v.ConfName(name)
 			}
 			r.add(f, []string{name}, plan.Step{
-				ID:       plan.RefreshStepIDs[f],
-				Title:    title,
-				Host:     name,
-				Act:      a,
-				Until:    UnlessUnreachable(v, name, guard.EndpointsCurrent(a)),
-				Abreast:  true,
-				Together: true,
+				ID:         plan.RefreshStepIDs[f],
+				Title:      title,
+				Host:       name,
+				Act:        a,
+				Until:      UnlessUnreachable(v, name, guard.EndpointsCurrent(a)),
+				InParallel: true,
+				Batched:    true,
 			})
 			r.Needs = append(r.Needs, ownFileEditable(a))
 			if f == view.Conf {

@@ -141,9 +141,9 @@ func ownFileEditable(a plan.Refresh) plan.Safeguard {
 // one voter.
 func enoughLiveEndpoints(a plan.Refresh) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.LivingEndpoints,
-		Show:    show.Shell("etcdctl endpoint status --cluster"),
-		Passing: plan.Electing,
+		Name:      safeguard.LivingEndpoints,
+		Show:      show.Shell("etcdctl endpoint status --cluster"),
+		WaitsUpTo: plan.Electing,
 		Holds: func(v view.View) error {
 			want := plan.WantedEndpoints(a, v)
 			if n, least := plan.CountLiveVotersIn(v, want, a.Without), min(2, view.CountMembersIn(v, want)); n < least || least == 0 {

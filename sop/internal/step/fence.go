@@ -119,10 +119,10 @@ func tagPatroni(v view.View, r recovery.Return, i recovery.Instance, target stri
 
 func survivesSignal(i recovery.Instance) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.PatroniBusy,
-		Show:    show.Call(advice.StatusAsRoot()),
-		Passing: plan.Inspecting,
-		Holds:   whenRead(i, recovery.Instance.CheckSurvivesSignal),
+		Name:      safeguard.PatroniBusy,
+		Show:      show.Call(advice.StatusAsRoot()),
+		WaitsUpTo: plan.Inspecting,
+		Holds:     whenRead(i, recovery.Instance.CheckSurvivesSignal),
 	}
 }
 

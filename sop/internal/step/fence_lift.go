@@ -162,9 +162,9 @@ func removeRecords(v view.View, i recovery.Instance) (steps []plan.Step) {
 // isProtected requires that the Patronis of a scope find a pause or a leader.
 func isProtected(s recovery.Scope) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    safeguard.PostgresLeader,
-		Show:    show.Call(advice.StatusAsRoot()),
-		Passing: plan.Starting,
+		Name:      safeguard.PostgresLeader,
+		Show:      show.Call(advice.StatusAsRoot()),
+		WaitsUpTo: plan.Starting,
 		Holds: func(v view.View) error {
 			if err := recovery.CheckIsProtected(v, s.Prefix); err != nil {
 				return &plan.Refusal{

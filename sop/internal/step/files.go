@@ -45,7 +45,7 @@ func makeDirs(v view.View, h string) []plan.Step {
 	if d := view.WorkingDir(in); d != "" {
 		step := MakeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
 		step.Until = guard.GlobMatches(h, d, d)
-		step = step.Reading(fact.Only(&view.Glimpse{Globs: []string{d}}))
+		step = step.Reading(fact.Only(&view.HostPart{Globs: []string{d}}))
 		steps = append(steps, step)
 	}
 	return steps

@@ -38,10 +38,10 @@ func staleClients(v view.View, refusals func(view.View) plan.RefusalList) plan.S
 		voters = append(voters, v.HostOf(m))
 	}
 	return plan.Waivable(plan.Safeguard{
-		Name:    safeguard.StaleClients,
-		Passing: plan.Looking, // a command such as etcdctl ends by itself
-		Also:    voters,
-		Holds:   func(v view.View) error { return refusals(v).OrElse(nil) },
+		Name:       safeguard.StaleClients,
+		WaitsUpTo:  plan.Looking, // a command such as etcdctl ends by itself
+		OtherHosts: voters,
+		Holds:      func(v view.View) error { return refusals(v).OrElse(nil) },
 	})
 }
 

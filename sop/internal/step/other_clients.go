@@ -69,7 +69,7 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) || h.IsBehindProxy(c.Path) {
 				continue
 			}
-			if slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
+			if slices.Contains(v.Admin.PendingUpdates, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
 				continue
 			}
 			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s lists no current member", c.Path, h.Name)}

@@ -90,7 +90,7 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 			}.Reading(fact.OtherHosts(p.Hosts...)))
 			r.Needs = append(r.Needs, PostgresHealthy(p))
 			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
-		case was.Told.IsZero() || v.Taken.Sub(was.Told) > RecheckWindow:
+		case was.ReloadedAt.IsZero() || v.Taken.Sub(was.ReloadedAt) > RecheckWindow:
 			continue
 		}
 		reloaded = append(reloaded, h)
@@ -149,7 +149,7 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 	return func(v view.View) error {
 		was, is := was, health.PostgresState(v, was.Name)
 		for _, h := range told {
-			if at := v.Admin.Clients.Patroni[h]; at.Told.After(was.ObservedAt) {
+			if at := v.Admin.Clients.Patroni[h]; at.ReloadedAt.After(was.ObservedAt) {
 				was.Leader, was.Timeline = at.Leader, at.Timeline
 				break
 			}
@@ -184,10 +184,10 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 			if startedSinceChange(hv, hv.PatroniClient()) && reload.Owed {
 				continue // it needed no reload
 			}
-			if reload.Owed || reload.Told.IsZero() {
+			if reload.Owed || reload.ReloadedAt.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
-			if !reload.Applied && !m.LastSeen.IsZero() && !health.ReloadApplied(v, hv, m, reload.Told) {
+			if !reload.Applied && !m.LastSeen.IsZero() && !health.ReloadApplied(v, hv, m, reload.ReloadedAt) {
 				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
 			}
 		}
@@ -199,10 +199,10 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 // can a later check show whether a reload or restart did harm.
 func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name:    safeguard.PostgresSound,
-		Show:    show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOn(v, p.Hosts...) }),
-		Passing: plan.Settling,
-		Also:    p.Hosts,
+		Name:       safeguard.PostgresSound,
+		Show:       show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOn(v, p.Hosts...) }),
+		WaitsUpTo:  plan.Settling,
+		OtherHosts: p.Hosts,
 		Holds: func(v view.View) error {
 			now := health.PostgresState(v, p.Name)
 			if now.Problem == "" {

@@ -113,9 +113,9 @@ func patronisKnowOthers(v view.View, at string, was []uint64, going ...string) (
 // was lists the original members.
 func PatroniKnowsAnother(id uint64, was []uint64) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name:    safeguard.PatroniKnows,
-		Show:    show.OnHost("journalctl -u %s | grep 'ready to serve'", show.Unit()),
-		Passing: plan.Following,
+		Name:      safeguard.PatroniKnows,
+		Show:      show.OnHost("journalctl -u %s | grep 'ready to serve'", show.Unit()),
+		WaitsUpTo: plan.Following,
 		Holds: func(v view.View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {

@@ -45,7 +45,7 @@ func reconnect(v view.View, id uint64, founded time.Time, without []string) (r E
 			ID:       plan.StepCheckPostgres,
 			Title:    "wait until the primary of " + p.Name + " holds its leader key",
 			Until:    usesNewCluster(p.Name, id),
-			Rest:     recovery.ReturnTimeOn(v, p.Hosts...),
+			Soak:     recovery.ReturnTimeOn(v, p.Hosts...),
 			Patience: plan.Settling,
 			Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
 		}.Reading(fact.OtherHosts(p.Hosts...)))

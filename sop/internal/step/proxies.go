@@ -26,7 +26,7 @@ func DescribeProxy(p view.Proxy) string {
 
 // ProxiesKnowAnother checks that each proxy forwards to a running voter besides the one to be removed.
 func ProxiesKnowAnother(id uint64) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.ProxyKnows, Passing: plan.Looking, Holds: func(v view.View) error {
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ProxyKnows, WaitsUpTo: plan.Looking, Holds: func(v view.View) error {
 		leaving, isListed := v.ByID(id)
 		if !isListed || !v.Alive(leaving) {
 			return nil // no proxy depends on it

@@ -35,26 +35,26 @@ func RestartAction(v view.View, h string) plan.Act {
 // RestartEtcd returns the step that restarts etcd on a host, unless done holds.
 func RestartEtcd(v view.View, h string, done plan.Condition, needs ...plan.Safeguard) plan.Step {
 	return plan.Step{
-		ID:       plan.StepRestart,
-		Title:    "restart etcd",
-		Host:     h,
-		Needs:    needs,
-		Act:      RestartAction(v, h),
-		Until:    done,
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepRestart,
+		Title:        "restart etcd",
+		Host:         h,
+		Needs:        needs,
+		Act:          RestartAction(v, h),
+		Until:        done,
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 
 // WaitUntilAnswers waits for the member on a host, until answers holds.
 func WaitUntilAnswers(h string, answers plan.Condition) plan.Step {
 	return plan.Step{
-		ID:       plan.StepWaitMember,
-		Title:    "wait until the member answers",
-		Host:     h,
-		Until:    answers,
-		Patience: plan.Starting,
-		Etcd:     true,
+		ID:           plan.StepWaitMember,
+		Title:        "wait until the member answers",
+		Host:         h,
+		Until:        answers,
+		Patience:     plan.Starting,
+		WaitsForEtcd: true,
 	}
 }
 

@@ -60,7 +60,7 @@ func (s pausedScope) restartLockedOut(v view.View, instances []recovery.Instance
 		ID:       plan.StepWaitPatroni,
 		Title:    "give the Patronis of " + s.Name() + " time to reach etcd",
 		Until:    plan.All(arePaused...),
-		Rest:     s.Timing(v).ReadTime(),
+		Soak:     s.Timing(v).ReadTime(),
 		Patience: plan.Starting,
 		Longer:   s.Timing(v).ReadTime(),
 	})

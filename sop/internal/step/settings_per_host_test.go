@@ -152,7 +152,7 @@ func TestRunRefusesOnlyTheUnequalVariablesThatItUses(t *testing.T) {
 		}
 		g.AskOf(fake.Hosts[2], "cert_validity: 30d")
 		g.RotationPhase(view.Trust)
-		require.True(t, isRefused(g.Operator(), procedure.RotateAuthority{Stride: view.Sign}))
+		require.True(t, isRefused(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}))
 	})
 }
 

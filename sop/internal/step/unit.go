@@ -22,7 +22,7 @@ func writeUnit(v view.View, h string) []plan.Step {
 	in := view.InstallationOn(v, h)
 	// A package's unit becomes visible only after unmasking, and may be the right one.
 	unmask := UnmaskUnit(v, h)
-	unmask.Together = v.HostOrZero(h).Facts.Units[in.Unit].Load != "masked"
+	unmask.Batched = v.HostOrZero(h).Facts.Units[in.Unit].Load != "masked"
 	steps := []plan.Step{unmask}
 	if !guard.IsConfiguredInUnit(in.Layout) {
 		write := plan.Step{
@@ -179,12 +179,12 @@ func StartUnit(v view.View, h string, needs ...plan.Safeguard) plan.Step {
 // safeguards.
 func StopUnit(v view.View, h string) plan.Step {
 	return plan.Step{
-		ID:       plan.StepStop,
-		Title:    "stop etcd",
-		Host:     h,
-		Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: v.UnitName(h), NoBlock: true}},
-		Until:    plan.All(guard.UnitStopped(h), guard.NotOutsideUnit(h)),
-		Patience: plan.Electing,
-		Etcd:     true,
+		ID:           plan.StepStop,
+		Title:        "stop etcd",
+		Host:         h,
+		Act:          plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: v.UnitName(h), NoBlock: true}},
+		Until:        plan.All(guard.UnitStopped(h), guard.NotOutsideUnit(h)),
+		Patience:     plan.Electing,
+		WaitsForEtcd: true,
 	}.Reading(fact.OnlyUnit)
 }

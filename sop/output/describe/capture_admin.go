@@ -17,7 +17,7 @@ func (c *capturer) describeAdmin(history journal.History) {
 	state := c.v.Admin
 	c.Admin.Recorded = recordedCluster(c.v)
 	c.Admin.Login = c.Auth && c.v.FirstAuthRejection() == nil
-	c.Admin.Pending = slices.Clone(state.Debts)
+	c.Admin.Pending = slices.Clone(state.PendingUpdates)
 	c.Admin.Runs = notableRuns(history.OfCluster(state.ClusterID))
 	if state.CA != "" {
 		c.Admin.CA = partOfCA(state)

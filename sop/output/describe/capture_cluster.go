@@ -70,7 +70,7 @@ func observeForCapture(ctx context.Context, s *observe.Observer, subjects []stri
 		return nil, fmt.Errorf("%w; status says why", ErrNothingToCapture)
 	}
 	outsiders := outsideInventory(v, slices.Concat(subjects, health.StrayHosts(v)))
-	withOutsiders, err := s.Observe(ctx, view.Scope{AllHosts: true, Who: true, Subjects: outsiders})
+	withOutsiders, err := s.Observe(ctx, view.Scope{AllHosts: true, Dependents: true, Subjects: outsiders})
 	if err != nil {
 		return nil, err
 	}

@@ -21,18 +21,18 @@ type Costly struct {
 func AllCostly() []Costly {
 	return []Costly{
 		{Name: "Ports", IsIn: func(s view.Scope) bool { return s.Ports }, NeedsWholeHost: true},
-		{Name: "PeerLinks", IsIn: func(s view.Scope) bool { return s.Reach }},
-		{Name: "Handshakes", IsIn: func(s view.Scope) bool { return s.Shake }, NeedsWholeHost: true},
+		{Name: "PeerLinks", IsIn: func(s view.Scope) bool { return s.PeerPorts }},
+		{Name: "Handshakes", IsIn: func(s view.Scope) bool { return s.Handshakes }, NeedsWholeHost: true},
 		{Name: "VIPManagerProbes", IsIn: view.Scope.ProbesClients},
 		{Name: "ProxyMembers", IsIn: func(s view.Scope) bool { return s.SamplesProxies }},
 		{Name: "Hashes", IsIn: func(s view.Scope) bool { return s.Hash }},
-		{Name: "Trial", IsIn: func(s view.Scope) bool { return s.Try }, NeedsWholeHost: true},
-		{Name: "Dependents", IsIn: func(s view.Scope) bool { return s.Who }},
-		{Name: "DiskLatency", IsIn: func(s view.Scope) bool { return s.Disks }},
-		{Name: "StoredMembers", IsIn: func(s view.Scope) bool { return s.Stored }},
-		{Name: "InventoryWritable", IsIn: func(s view.Scope) bool { return s.Write }},
+		{Name: "Trial", IsIn: func(s view.Scope) bool { return s.TrialStart }, NeedsWholeHost: true},
+		{Name: "Dependents", IsIn: func(s view.Scope) bool { return s.Dependents }},
+		{Name: "DiskLatency", IsIn: func(s view.Scope) bool { return s.DiskLatency }},
+		{Name: "StoredMembers", IsIn: func(s view.Scope) bool { return s.StoredMembers }},
+		{Name: "InventoryWritable", IsIn: func(s view.Scope) bool { return s.InventoryWritable }},
 		{Name: "CompactedRevisions", IsIn: func(s view.Scope) bool { return s.Compacted }, IsOfProcedure: true},
-		{Name: "ServedCertificates", IsIn: func(s view.Scope) bool { return s.Serving }, IsOfProcedure: true},
+		{Name: "ServedCertificates", IsIn: func(s view.Scope) bool { return s.ServedCerts }, IsOfProcedure: true},
 		{Name: "Users", IsIn: func(s view.Scope) bool { return s.Auth }, IsOfProcedure: true},
 	}
 }
@@ -51,10 +51,10 @@ func NeedsWholeHost(s view.Scope) bool {
 func Ports(s *view.Scope) { s.Ports = true }
 
 // PeerLinks is whether the hosts reach each other's peer ports.
-func PeerLinks(s *view.Scope) { s.Reach = true }
+func PeerLinks(s *view.Scope) { s.PeerPorts = true }
 
 // Handshakes is whether the clients on the Host can connect to the members.
-func Handshakes(s *view.Scope) { s.Shake = true }
+func Handshakes(s *view.Scope) { s.Handshakes = true }
 
 // VIPManagerProbes is the members' answers to the request of the vip-manager on the Host, or of
 // those on the other hosts if there is no Host.
@@ -67,16 +67,16 @@ func ProxyMembers(s *view.Scope) { s.SamplesProxies = true }
 func Hashes(s *view.Scope) { s.Hash = true }
 
 // Trial is a test of the etcd that the Host will run against its configuration.
-func Trial(s *view.Scope) { s.Try = true }
+func Trial(s *view.Scope) { s.TrialStart = true }
 
 // Dependents is the clients that depend on the cluster.
-func Dependents(s *view.Scope) { s.Who = true }
+func Dependents(s *view.Scope) { s.Dependents = true }
 
 // DiskLatency is that of each voter.
-func DiskLatency(s *view.Scope) { s.Disks = true }
+func DiskLatency(s *view.Scope) { s.DiskLatency = true }
 
 // StoredMembers is the member list in each voter's backend.
-func StoredMembers(s *view.Scope) { s.Stored = true }
+func StoredMembers(s *view.Scope) { s.StoredMembers = true }
 
 // InventoryWritable is whether the inventory can be edited.
-func InventoryWritable(s *view.Scope) { s.Write = true }
+func InventoryWritable(s *view.Scope) { s.InventoryWritable = true }

@@ -42,7 +42,7 @@ func Host(name string) Fact { return func(s *view.Scope) { s.Host = name } }
 
 // OtherHosts are more hosts, with the connections of their clients.
 func OtherHosts(names ...string) Fact {
-	return func(s *view.Scope) { s.Also = slices.Concat(s.Also, names) }
+	return func(s *view.Scope) { s.OtherHosts = slices.Concat(s.OtherHosts, names) }
 }
 
 // Subjects are hosts that may be in neither the inventory nor the member list.
@@ -57,33 +57,33 @@ func MemberHosts(s *view.Scope) { s.AllHosts, s.NoClients = true, true }
 // --- less than the default ---
 
 // Only limits the Host to one part. With nil it is the whole host.
-func Only(part *view.Glimpse) Fact { return func(s *view.Scope) { s.Glimpse = part } }
+func Only(part *view.HostPart) Fact { return func(s *view.Scope) { s.HostPart = part } }
 
 // WholeHost undoes Only.
-func WholeHost(s *view.Scope) { s.Glimpse = nil }
+func WholeHost(s *view.Scope) { s.HostPart = nil }
 
 // OnlyUnit limits the Host to the state of etcd's unit.
-func OnlyUnit(s *view.Scope) { s.Glimpse = &view.Glimpse{Unit: true} }
+func OnlyUnit(s *view.Scope) { s.HostPart = &view.HostPart{Unit: true} }
 
 // OfOthersOnly is Only for the hosts other than the Host.
-func OfOthersOnly(part *view.Glimpse) Fact {
-	return func(s *view.Scope) { s.GlimpseOfOthers = part }
+func OfOthersOnly(part *view.HostPart) Fact {
+	return func(s *view.Scope) { s.PartOfOthers = part }
 }
 
 // NoHost leaves out the Host.
-func NoHost(s *view.Scope) { s.Host, s.Glimpse = "", nil }
+func NoHost(s *view.Scope) { s.Host, s.HostPart = "", nil }
 
 // OnlyMissing leaves out a host that has just answered the same question.
-func OnlyMissing(s *view.Scope) { s.Fill = true }
+func OnlyMissing(s *view.Scope) { s.OnlyMissing = true }
 
 // MembersAsBefore takes the members' answers from the last observation.
-func MembersAsBefore(s *view.Scope) { s.Still = true }
+func MembersAsBefore(s *view.Scope) { s.KeepsMembers = true }
 
 // HashesAsBefore undoes Hashes.
 func HashesAsBefore(s *view.Scope) { s.Hash = false }
 
 // MembersAgain undoes MembersAsBefore.
-func MembersAgain(s *view.Scope) { s.Still = false }
+func MembersAgain(s *view.Scope) { s.KeepsMembers = false }
 
 // MostlyMembers marks a wait for etcd, which watches the Host only to see whether etcd exits.
 func MostlyMembers(s *view.Scope) { s.PollsMembers = true }

@@ -35,4 +35,4 @@ func ClusterOfRun(records []Record) uint64 {
 func RemoveMemberTitle(host string) string { return "removeMember " + host }
 
 // RotateAuthorityTitle is how journals name a phase of a CA rotation, without further flags.
-func RotateAuthorityTitle(phase view.Stride) string { return "rotateCerts -ca=" + string(phase) }
+func RotateAuthorityTitle(phase view.CAPhase) string { return "rotateCerts -ca=" + string(phase) }

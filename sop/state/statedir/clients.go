@@ -87,10 +87,10 @@ func (d Dir) RecordAppliedReloads(v view.View) error {
 	defer d.Updates.Unlock()
 	r, changed := d.ReadClientRecord(), false
 	for name, reload := range r.Patroni {
-		if reload.Applied || reload.Told.IsZero() {
+		if reload.Applied || reload.ReloadedAt.IsZero() {
 			continue
 		}
-		if m, err := v.PatroniStatusOn(name); err == nil && health.ReloadApplied(v, v.HostOrZero(name), m, reload.Told) {
+		if m, err := v.PatroniStatusOn(name); err == nil && health.ReloadApplied(v, v.HostOrZero(name), m, reload.ReloadedAt) {
 			reload.Applied, changed = true, true
 			r.Patroni[name] = reload
 		}

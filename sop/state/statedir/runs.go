@@ -86,13 +86,13 @@ func (d Dir) RunsDir() string { return filepath.Join(d.Path, "runs") }
 // that phase since the CA was changed for it. It reads this from the journals. Groups that
 // were never contacted from this admin host are not included. Rehearsals are ignored, because
 // their directory names contain no procedure.
-func (d Dir) GroupsBehind(f view.InventoryFile) map[view.Stride][]string {
+func (d Dir) GroupsBehind(f view.InventoryFile) map[view.CAPhase][]string {
 	inv, err := plan.SourceInventory(f)
 	if err != nil || len(inv.Groups()) < 2 {
 		return nil
 	}
-	changes := map[view.Stride]plan.CAVerb{view.Trust: plan.TrustNext, view.Sign: plan.SignWithNext}
-	gone := map[view.Stride][]uint64{} // IDs of the clusters that completed each phase
+	changes := map[view.CAPhase]plan.CAVerb{view.Trust: plan.TrustNext, view.Sign: plan.SignWithNext}
+	gone := map[view.CAPhase][]uint64{} // IDs of the clusters that completed each phase
 	for _, name := range GlobIn(d.RunsDir(), "*-rotateCerts*/journal.jsonl") {
 		records, _ := readRun(name) // HistoryAndDamage reports the error
 		for _, r := range records {
@@ -106,7 +106,7 @@ func (d Dir) GroupsBehind(f view.InventoryFile) map[view.Stride][]string {
 			}
 		}
 	}
-	behind := map[view.Stride][]string{}
+	behind := map[view.CAPhase][]string{}
 	for _, name := range inv.Groups() {
 		id := Dir{Path: d.Path, Group: name}.RecordedClusterID()
 		if g, err := inv.Group(name); err != nil || name == d.Group || id == 0 || g.Scheme == "http" {

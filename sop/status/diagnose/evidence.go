@@ -90,7 +90,7 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 
 // explainPeerConnections adds failed connections between members to a finding, and explains the first.
 func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection) {
-	explainConnection(f, mostTelling(failed), "peer")
+	explainConnection(f, mostInformative(failed), "peer")
 	if len(failed) > 2 { // more than both directions of one link
 		f.Add("Check the other connections that fail too.")
 	}
@@ -108,8 +108,8 @@ func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection)
 	}
 }
 
-// mostTelling prefers a rejected connection. A firewall limits the rate of its rejections, so others time out.
-func mostTelling(failed []health.FailedConnection) health.FailedConnection {
+// mostInformative prefers a rejected connection. A firewall limits the rate of its rejections, so others time out.
+func mostInformative(failed []health.FailedConnection) health.FailedConnection {
 	isRejected := func(c health.FailedConnection) bool { return view.HostFailedWith(c.Problem, view.FailedNoRoute) }
 	return failed[max(0, slices.IndexFunc(failed, isRejected))]
 }

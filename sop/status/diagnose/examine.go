@@ -22,7 +22,7 @@ import (
 func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	defer s.RememberSilence(ctx)()
 	holder, running := s.LocalRun()
-	everything := view.Scope{AllHosts: true, Hash: true, Disks: true}
+	everything := view.Scope{AllHosts: true, Hash: true, DiskLatency: true}
 	everything.ProbesLinks = true
 	v, err := s.Observe(ctx, everything)
 	if err != nil {
@@ -35,7 +35,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 		if err := wait.Sleep(ctx, observe.ProgressGap); err != nil {
 			return v, err
 		}
-		members := view.Scope{Disks: true}
+		members := view.Scope{DiskLatency: true}
 		members.AllowsSlowMembers = len(slow) > 0
 		again, err := s.Observe(ctx, members)
 		if err != nil {
@@ -86,7 +86,7 @@ func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (vi
 		return v, nil
 	}
 	withData := s.During(&observe.RunState{ReadsPostgresData: true})
-	hosts, err := withData.Observe(ctx, view.Scope{Still: true, Also: plan.PostgresHosts(v)})
+	hosts, err := withData.Observe(ctx, view.Scope{KeepsMembers: true, OtherHosts: plan.PostgresHosts(v)})
 	if err != nil {
 		return v, err
 	}

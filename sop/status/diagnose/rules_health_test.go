@@ -163,7 +163,7 @@ func TestHealthExpiredCAIsRenewed(t *testing.T) {
 		ca, err := pki.NewCA(site.Random, time.Now().Add(time.Hour-pki.CAValidity))
 		require.NoError(g.T, errors.Join(err, site.PKI.Save(ca)))
 		g.Must(g.Create())
-		require.True(g.T, g.Must(procedure.RotateAuthority{Stride: plan.RenewCAPhase}).Plan.Empty(), "it is still valid")
+		require.True(g.T, g.Must(procedure.RotateAuthority{Phase: plan.RenewCAPhase}).Plan.Empty(), "it is still valid")
 		time.Sleep(time.Hour)
 		g.StopEtcd(fake.Hosts[:3]...)
 		require.Equal(g.T, []string{"ca-expired"}, dueIDs(g.Examine()))

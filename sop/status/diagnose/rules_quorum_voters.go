@@ -103,7 +103,7 @@ func adviseReconnect(v view.View, f *advice.Finding) {
 	f.Cause = advice.UnknownCauseWith("connections to the peer ports fail")
 	f.Instruct("Check the network between the members' peer ports.")
 	if failed := failedPeerConnections(v); len(failed) > 0 {
-		explainConnection(f, mostTelling(failed), "peer")
+		explainConnection(f, mostInformative(failed), "peer")
 	}
 	f.Add(dataIntact)
 }

@@ -46,7 +46,7 @@ func isExplained(v view.View, all []Diagnosed, s plan.Safeguard) bool {
 			pg, _ := v.Wanted.PostgresOn(host)
 			return host == d.Host || slices.Contains(d.PostgresClusters, pg.Cluster)
 		}
-		if s.Name == safeguard.PostgresSound && (d.Severity == advice.SeverityInfo || !slices.ContainsFunc(s.Also, isAbout)) {
+		if s.Name == safeguard.PostgresSound && (d.Severity == advice.SeverityInfo || !slices.ContainsFunc(s.OtherHosts, isAbout)) {
 			return false // that client works, or belongs to another PostgreSQL cluster
 		}
 		return d.Explains(s.Name)

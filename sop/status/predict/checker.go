@@ -53,14 +53,14 @@ func (c checker) isCertain(s plan.Safeguard, why error) bool {
 	isExamined := c.view.Examined // status has waited for an election, and has observed twice
 	r, isRefusal := errors.AsType[*plan.Refusal](why)
 	switch {
-	case isExamined && s.Passing == plan.Electing && c.outlastsElection(s, r):
+	case isExamined && s.WaitsUpTo == plan.Electing && c.outlastsElection(s, r):
 		return true
 	case !isRefusal || c.isAboutUnobservedHost(s, r):
 		return false
 	case isExamined && s.Name == safeguard.SameList:
 		return true
 	}
-	return s.Passing == plan.Brief || plan.IsCertainRefusal(why)
+	return s.WaitsUpTo == plan.Brief || plan.IsCertainRefusal(why)
 }
 
 // outlastsElection reports whether a failure is more than an election in progress. The refusal may be nil.

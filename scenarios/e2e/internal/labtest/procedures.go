@@ -73,7 +73,7 @@ func Run(t *testing.T, rig *rig.Rig, p plan.Procedure, opts ...Option) (engine.R
 		if !t.Failed() {
 			return
 		}
-		for _, r := range o.Told {
+		for _, r := range o.Records {
 			if r.State != journal.Skipped && r.State != journal.Answered {
 				t.Log(r.Time.Format("05.000"), r.State, r.Step, "/", r.Of, r.Stage, "|", r.Title, r.Host, r.Detail, r.Took.Round(time.Millisecond))
 			}

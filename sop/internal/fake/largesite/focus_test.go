@@ -74,7 +74,7 @@ func TestLaneSearchesTheWholeSiteForAPrimary(t *testing.T) {
 			onSite(t, 2, func(s *site) {
 				c.cause(s.Clusters[0], s.Clusters[1])
 				_, lane := s.pausedSite()
-				v, err := lane.Observe(s.T.Context(), view.Scope{Also: s.Listed["pg-000"]})
+				v, err := lane.Observe(s.T.Context(), view.Scope{OtherHosts: s.Listed["pg-000"]})
 				require.NoError(s.T, err)
 				p, _ := recovery.PausedScope(v, prefixOf(s.Clusters[0]))
 				require.Contains(s.T, strings.Join(p.DescribeChoice(), "\n"), c.want)

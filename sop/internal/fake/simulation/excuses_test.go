@@ -28,7 +28,7 @@ func (s *simulation) excuses(a advice.Command, err error, unknown unknownToStatu
 		return s.excusesRefusal(r, unknown)
 	}
 	// A start may reveal a fault that nothing showed before. The next status has to know it.
-	f, exits := errors.AsType[*guard.Falling](err)
+	f, exits := errors.AsType[*guard.CrashLoop](err)
 	if !exits || !a.Calls(advice.TargetStartMember, advice.TargetRepairMember) || slices.Contains(s.crashed, f.Host) {
 		return false
 	}

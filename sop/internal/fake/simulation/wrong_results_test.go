@@ -38,7 +38,7 @@ func TestOracleExcusesOnlyWhatTheIncidentExplains(t *testing.T) {
 	afterDamage(t, "3 env; rot-wal 0; stop 0 1", func(s *simulation) {
 		damaged, intact := fake.Hosts[0], fake.Hosts[1]
 		start, noRoot := advice.Run(advice.TargetStartMember, damaged+","+intact), unknownToStatus{data: true}
-		exits := func(h string) error { return fmt.Errorf("wait: %w", &guard.Falling{Host: h}) }
+		exits := func(h string) error { return fmt.Errorf("wait: %w", &guard.CrashLoop{Host: h}) }
 		refusal := func(safeguard, h string) error { return &plan.Refusal{Safeguard: safeguard, Host: h} }
 
 		require.False(s.T, s.excuses(start, errors.New("no such file"), noRoot))

@@ -16,15 +16,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// StepGlimpse is the part of its host that a step has to observe to see that it is done; nil for
+// PartOfStep is the part of its host that a step has to observe to see that it is done; nil for
 // the whole host.
-func StepGlimpse(s plan.Step, v view.View) *view.Glimpse {
-	return cmp.Or(fact.Scope(plan.StepReads(s)).Glimpse, ActionGlimpse(s.Act, v.LayoutOn(s.Host)))
+func PartOfStep(s plan.Step, v view.View) *view.HostPart {
+	return cmp.Or(fact.Scope(plan.StepReads(s)).HostPart, PartOfAction(s.Act, v.LayoutOn(s.Host)))
 }
 
-// ActionGlimpse returns what to observe after an action that changes only a known part of a host.
+// PartOfAction returns what to observe after an action that changes only a known part of a host.
 // It returns nil for all other actions.
-func ActionGlimpse(a plan.Act, l config.Layout) *view.Glimpse {
+func PartOfAction(a plan.Act, l config.Layout) *view.HostPart {
 	g := plan.TraitsOfAction(a).Reobserve
 	if g == nil {
 		return nil
@@ -38,7 +38,7 @@ func ActionGlimpse(a plan.Act, l config.Layout) *view.Glimpse {
 // observePartly observes a part of a host that was observed before. It returns false if a full
 // observation is needed: the host has not been observed yet or was unreachable, g includes
 // something that was not queried before, the host has rebooted, or a changed file names others.
-func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventory.Host, g view.Glimpse) (view.HostView, bool) {
+func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventory.Host, g view.HostPart) (view.HostView, bool) {
 	known, ok := s.LastObservation().Host(spec.Name)
 	if !ok || !known.Reachable() || known.Taken.IsZero() || !wasQueried(known.Facts, g) {
 		return view.HostView{}, false
@@ -54,7 +54,7 @@ func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventor
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 	defer stop()
 	hv := known
-	hv.Glimpsed = s.Now()
+	hv.PartTaken = s.Now()
 	facts, err := h.Look(ctx, q)
 	if err != nil || facts.BootID != known.Facts.BootID {
 		return view.HostView{}, false
@@ -76,9 +76,9 @@ func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventor
 	return hv, covers(asked, hv.FoundInstallation.NeededPaths)
 }
 
-// wasQueried reports whether everything in a Glimpse was queried before. It does not check sums and
+// wasQueried reports whether everything in a HostPart was queried before. It does not check sums and
 // globs, because a response omits them for missing files.
-func wasQueried(f host.Facts, g view.Glimpse) bool {
+func wasQueried(f host.Facts, g view.HostPart) bool {
 	return !slices.ContainsFunc(g.Files, func(p string) bool { _, ok := f.Files[p]; return !ok }) &&
 		!slices.ContainsFunc(g.Dirs, func(p string) bool { _, ok := f.Dirs[p]; return !ok }) &&
 		(!g.Unit || len(f.Units) > 0)
