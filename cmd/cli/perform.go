@@ -71,7 +71,8 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 
 // run carries out a procedure.
 func (s *session) run(ctx context.Context, p plan.Procedure) error {
-	if _, err := s.observe(ctx, view.Scope{}); err != nil {
+	// With Auth, a password that root has yet to get is not reported as a wrong one.
+	if _, err := s.observe(ctx, view.Scope{Auth: plan.TraitsOf(p).EnablesAuth}); err != nil {
 		return failed(err)
 	}
 	var notAfter time.Time

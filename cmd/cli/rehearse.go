@@ -53,7 +53,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 			return failed(procedure.Restore{Problem: err.Error()}.CheckSnapshot())
 		}
 	}
-	v, err := s.observe(ctx, view.Scope{})
+	v, err := s.observe(ctx, view.Scope{Auth: p != nil && plan.TraitsOf(p).EnablesAuth})
 	if err != nil {
 		return failed(err)
 	}

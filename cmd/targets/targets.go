@@ -343,7 +343,7 @@ func RotateCerts(
 	return cli.MageImported(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
-// EnableAuth enables authentication.
+// EnableAuth enables authentication, or changes a password.
 func EnableAuth(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing

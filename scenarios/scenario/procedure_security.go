@@ -24,10 +24,11 @@ func securityProcedures() []Procedure {
 			plan.StepMakeDir, plan.StepWritePassword, plan.StepAddLogin,
 			plan.StepAddRootRole, plan.StepRemoveRootUser, plan.StepAddRootUser, plan.StepGrantRootRole,
 			plan.StepAddClientUser, plan.StepWriteClientLogin, plan.StepReloadPatroni, plan.StepRestartVIPManager, plan.StepWaitVIP,
+			plan.StepAddTemporaryUser, plan.StepChangePassword, plan.StepRemoveTemporaryUser,
 			plan.StepEnableAuth, plan.StepWaitClientsLogIn, plan.StepCheckPostgres,
 		},
 		GapFactor: 3, // all clients log in at once, and checking passwords is slow
 		RehearsalCaveat: "whether production's clients and etcdctl have the right credentials: in the twin they do; " +
-			"-plan checks their files",
+			"-plan checks their files. Nor does the twin change a password",
 	}}
 }

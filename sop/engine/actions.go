@@ -23,7 +23,7 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 	defer s.InvalidateAdminState()
 	switch a := a.(type) {
 	case plan.AddLearner, plan.Expel, plan.Downgrade, plan.CancelDowngrade, plan.CompactTo, plan.ClearAlarm,
-		plan.ChangeAuth, plan.DisableAuth, plan.CallEtcd:
+		plan.ChangeAuth, plan.DisableAuth, plan.CallEtcd, plan.ChangePassword, plan.AddTemporaryUser, plan.RemoveTemporaryUser:
 		return callVoter(ctx, s, a, v)
 	case plan.Call:
 		return "", a.Func(ctx, v)
@@ -36,6 +36,7 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 	case plan.MoveLeader:
 		return moveLeader(ctx, s, a, v)
 	case plan.AddClientUser:
+		defer s.ForgetPasswordTests()
 		return "", addClientUser(ctx, s, a, v)
 	case plan.StartPostgres:
 		return startPostgres(ctx, s, a, v)

@@ -40,6 +40,14 @@ func callVoter(ctx context.Context, s *observe.Observer, a plan.Act, v view.View
 		return "", c.Disarm(ctx, a.Alarm.Member, a.Alarm.Kind)
 	case plan.ChangeAuth:
 		return "", changeAuth(ctx, s, c.Auth(), a)
+	case plan.ChangePassword:
+		defer s.ForgetPasswordTests()
+		return "", changePassword(ctx, s, c.Auth(), a, v)
+	case plan.AddTemporaryUser:
+		defer s.ForgetPasswordTests()
+		return "", addTemporaryUser(ctx, c.Auth(), a, v)
+	case plan.RemoveTemporaryUser:
+		return "", removeTemporaryUser(ctx, s, c.Auth(), a)
 	case plan.CallEtcd:
 		return "", callFunction(ctx, c, a)
 	case plan.DisableAuth:

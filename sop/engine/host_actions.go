@@ -40,6 +40,12 @@ func resolveHostAction(s *observe.Observer, a plan.Act, v view.View) (host.Act, 
 			return nil, err
 		}
 		return w, s.StateDir().RecordLoginEdit(a.Host, w.Path, v, w.Content)
+	case plan.ReplaceLogin:
+		w, err := a.Write(v)
+		if err != nil {
+			return nil, err
+		}
+		return w, s.StateDir().RecordLoginEdit(a.Host, w.Path, v, w.Content)
 	case plan.WritePassword:
 		return renderPassword(a, v)
 	case plan.AddLogin:

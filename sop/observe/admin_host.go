@@ -35,6 +35,7 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 	a.ClusterID = state.RecordedClusterID()
 	a.User = s.Login().User
 	a.Password = s.Login().Password
+	a.HasFormerPassword = s.Login().IsFormer
 	a.PKIDir = s.PKI
 	ca, err := s.PKI.Load()
 	switch {

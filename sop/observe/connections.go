@@ -21,6 +21,7 @@ type Connections struct {
 	liveEndpoints func() []string    // of the voters that last responded
 	hostPlaces    parallel.Semaphore // see ForEachHost
 	hostTurns     sync.Map           // a parallel.Semaphore by host; see awaitTurnOn
+	passwordTests sync.Map           // whether etcd has accepted a passwordTest
 
 	lock    sync.Mutex
 	members map[string]Etcd      // by endpoint
@@ -32,13 +33,14 @@ type Connections struct {
 type Login struct {
 	User, Password string
 	Dial           Dialer
+	IsFormer       bool // it replaces a configured password, which root has yet to get
 }
 
 // Login returns the configured login, unless the password in the members' etcd.pass has replaced it.
 func (s *Connections) Login() Login {
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	if s.found != nil && s.config.Password == "" {
+	if s.found != nil && (s.found.IsFormer || s.config.Password == "") {
 		return *s.found
 	}
 	return Login{User: s.config.User, Password: s.config.Password, Dial: s.config.Dial}
@@ -48,6 +50,7 @@ func (s *Connections) Login() Login {
 func (s *Connections) logInAsRoot(password string) {
 	s.lock.Lock()
 	s.found = &Login{User: view.RootName, Password: password, Dial: s.config.DialAs(view.RootName, password)}
+	s.found.IsFormer = s.config.Password != ""
 	s.lock.Unlock()
 	_ = s.closeMembers() // these connections have no user, and have written nothing
 }

@@ -43,7 +43,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	}
 
 	o.deriveInstallations(ctx, asksMembers)
-	if asksMembers && s.adoptPassword(ctx, &o.v, scope) {
+	if asksMembers && (s.adoptPassword(ctx, &o.v, scope) || s.adoptFormerPassword(ctx, &o.v, scope)) {
 		return s.Observe(ctx, scope)
 	}
 	o.readWhatTheAnswersName(ctx)
@@ -227,6 +227,7 @@ func (o *observation) readWhatTheAnswersName(ctx context.Context) {
 // completeMembers tries the clients' logins, and relates the members' new answers to their earlier ones.
 func (o *observation) completeMembers(ctx context.Context) {
 	o.probeLogins(ctx, o.v, o.last, o.scope)
+	o.testWantedPasswords(ctx, o.v, o.scope)
 	o.v.Admin.Connections = o.localAddrs() // includes the connections of this observation
 	o.v.Before, o.v.FirstView = o.earlierViews(o.v)
 	o.v.Lags = o.sampleLags(o.v)

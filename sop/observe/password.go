@@ -102,12 +102,14 @@ func (s *Observer) tryRootLogin(ctx context.Context, v view.View, password strin
 			continue
 		}
 		var c Etcd
-		if c, err = s.MemberConn(ctx, l.Endpoint); err != nil {
+		if c, err = s.DialAs("", "")(ctx, l.Endpoint); err != nil { // the configured login may be rejected
 			continue
 		}
 		ctx, stop := context.WithTimeout(ctx, etcdclient.LoginTimeout)
 		err = tryLogin(ctx, c, view.RootName, password)
-		if stop(); !plan.IsEtcdError(err, rpctypes.ErrGRPCNotSupportedForLearner) {
+		stop()
+		_ = c.Close() // it has only logged in
+		if !plan.IsEtcdError(err, rpctypes.ErrGRPCNotSupportedForLearner) {
 			break
 		}
 	}

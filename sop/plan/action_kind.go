@@ -22,6 +22,7 @@ const (
 	ActAddRole         ActKind = "add-role"
 	ActAddUser         ActKind = "add-user"
 	ActRemoveUser      ActKind = "remove-user"
+	ActChangePassword  ActKind = "change-password"
 	ActGrantRole       ActKind = "grant-role"
 	ActEnableAuth      ActKind = "enable-auth"
 	ActDisableAuth     ActKind = "disable-auth" // only in a rollback

@@ -109,7 +109,11 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActPausePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
 	case ResumePatroni:
 		return ActionTraits{Kind: ActResumePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
-	case AddClientUser:
+	case ChangePassword:
+		return ActionTraits{Kind: ActChangePassword, Idempotent: true, ClassifyError: JudgeEtcdError}
+	case RemoveTemporaryUser:
+		return ActionTraits{Kind: ActRemoveUser, Idempotent: true, ClassifyError: JudgeEtcdError}
+	case AddClientUser, AddTemporaryUser:
 		return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
 	case StartPostgres: // Patroni answers once PostgreSQL runs, so a timeout is no failure
 		return ActionTraits{Kind: ActStartPostgres, Host: a.Host, ClassifyError: judgeStart}
@@ -154,6 +158,8 @@ func declaredActionTraits(a Act) ActionTraits {
 	case ReloadForLogin:
 		return declaredActionTraits(a.TellPatroni)
 	case WriteClientLogin:
+		return fileEditTraits(ActWriteFile, a.Host, nil)
+	case ReplaceLogin:
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case Install:
 		t := fileEditTraits(ActWriteFile, a.Host, a.reobserve())

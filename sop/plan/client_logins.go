@@ -64,9 +64,12 @@ func CheckLoginReadable(v view.View, c ClientCredentials) error {
 	return view.CheckReadableIn(c.Host, facts, slices.Concat(c.Client.Files(facts), facts.Units[c.Client.Unit].EnvFiles)...)
 }
 
-// LacksLogin reports whether a client is known to have no user or no password.
+// LacksLogin reports whether a client is known to have no user, no password, or a password that etcd's user has lost
+// to the wanted one.
 func LacksLogin(v view.View, c ClientCredentials) bool {
-	return !c.IsComplete() && CheckLoginReadable(v, c) == nil
+	wanted := WantedPassword(v, c)
+	isReplaced := v.HasWantedPassword(c.User) && wanted != "" && c.Password != wanted && wanted == AccountOf(v, c.User).Password
+	return (!c.IsComplete() || isReplaced) && CheckLoginReadable(v, c) == nil
 }
 
 // PlannedLogins is ClientLogins after every client has got its PlannedLogin.
@@ -79,10 +82,11 @@ func PlannedLogins(v view.View) []ClientCredentials {
 }
 
 // PlannedLogin returns the login that a client has, or else the one that Pigsty 4 would give it: the user is
-// named after Patroni's scope, and the password is the InventoryPassword.
+// named after Patroni's scope, and the password is the WantedPassword.
 func PlannedLogin(v view.View, c ClientCredentials) ClientCredentials {
 	if LacksLogin(v, c) {
-		c.User, c.Password = cmp.Or(c.User, scopeOf(v, c)), InventoryPassword(v, c.Host)
+		c.Password = WantedPassword(v, c)
+		c.User = cmp.Or(c.User, scopeOf(v, c))
 	}
 	return c
 }
@@ -117,7 +121,7 @@ func (a WriteClientLogin) ByHand(v view.View) []string {
 			CommandOnHost(v, a.Host, shell.Sprintf("chmod %s %s", fmt.Sprintf("%04o", w.Mode), a.Path)))
 	}
 	c, _ := a.Login(v)
-	comment := fmt.Sprintf("   # the user %s, with the password in %s", PlannedLogin(v, c).User, varname.ClientPassword)
+	comment := fmt.Sprintf("   # the user %s, with the password in %s", PlannedLogin(v, c).User, PasswordVariable(c.User))
 	return append(lines, CommandOnHost(v, a.Host, shell.Sprintf("vi %s", a.Path))+comment)
 }
 
@@ -156,7 +160,7 @@ func (a WriteClientLogin) edit(v view.View) fileEdit {
 		return fileEdit{path: a.Path}
 	}
 	c, _ := a.Login(v)
-	changes := []string{"+ user " + PlannedLogin(v, c).User, "+ the password in " + varname.ClientPassword}
+	changes := []string{"+ user " + PlannedLogin(v, c).User, "+ " + wantedPasswordOf(c.User)}
 	if a.changesAccess(v, w) {
 		changes = append(changes, fmt.Sprintf("+ owner %s:%s and mode %04o, so that others cannot read it", w.Owner, w.Group, w.Mode))
 	}

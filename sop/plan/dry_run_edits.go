@@ -59,6 +59,8 @@ func (r *editReader) editOf(s Step) fileEdit {
 		return r.editedConf(a)
 	case WriteClientLogin:
 		return a.edit(r.view)
+	case ReplaceLogin:
+		return a.edit()
 	case On:
 		if write, ok := a.Act.(host.WriteFile); ok {
 			return r.writtenFile(a.Host, write)

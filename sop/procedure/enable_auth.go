@@ -21,6 +21,8 @@ import (
 // Logins cannot be tried beforehand, so they are checked first afterwards, and
 // authentication is disabled again if a client is locked out. The last check is that
 // PostgreSQL keeps running.
+//
+// It also gives root and those users the passwords that the inventory has for them; see ChangedPasswords.
 type EnableAuth struct{}
 
 // String implements Procedure.
@@ -50,8 +52,14 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	loginHosts := step.LoginHosts(v)
 	postgres := postgresToWatch(v)
 	logins, later := step.GiveClientsLogins(v)
+	passwords := planPasswordChanges(v, loginHosts)
+	enable := []plan.Stage{p.enableAndVerify(postgres)}
+	last := slices.Concat(enable, passwords.stages) // only a cluster with authentication tests a password
+	if authIsEnabled(v) == nil {
+		last = slices.Concat(passwords.stages, enable)
+	}
 	pl := plan.Plan{
-		Needs: slices.Concat(p.safeguards(v, loginHosts, postgres), logins.Needs, later.Needs),
+		Needs: slices.Concat(p.safeguards(v, loginHosts, postgres), logins.Needs, later.Needs, passwords.needs),
 		Stages: slices.Concat(
 			[]plan.Stage{
 				setUpLogins(v, loginHosts),
@@ -60,12 +68,14 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 			stageIfAny("create the users of the clients", clientUserSteps(v, p.stepSafeguards(clientsCanGetCredentials()))...),
 			stageIfAny("give the clients their logins", logins.Steps()...),
 			stageIfAny("reconnect PostgreSQL", later.Steps()...),
-			[]plan.Stage{p.enableAndVerify(postgres)},
+			last,
 		),
 	}
 	plan.Warn(&pl, v, slices.Concat(p.rollbackNote(v), step.PasswordWarnings(v, loginHosts),
-		logins.Warnings(), later.Warnings())...)
+		logins.Warnings(), later.Warnings(), passwords.notes)...)
+	pl.Reached = []plan.Safeguard{passwordsWereRead()}
 	pl = step.UnlessDone(pl, v)
+	plan.Warn(&pl, v, overriddenPasswordNote(v)...)
 	warnOfLoginUpkeep(&pl, v) // also with nothing to do: the run that did the work may have been killed
 	for _, file := range patronictlWithoutLogin(v) {
 		plan.WarnOfFollowUp(&pl, v, advice.NoteOn(file.Host, "patronictl on %s is locked out until %s has %s",
@@ -88,7 +98,7 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		needs = append(needs, patronictlLogsIn(), unknownClientsLogIn())
 	}
 	needs = append(needs, step.EtcdctlLogsIn(loginHosts...))
-	if isFromInventory := v.RootPassword() == v.Wanted.RootPassword; isFromInventory {
+	if isFromInventory := v.WantedRootPassword() == v.Wanted.RootPassword; isFromInventory {
 		needs = append(needs, step.VariablesEqual(varname.RootPassword))
 	}
 	for _, pg := range postgres {

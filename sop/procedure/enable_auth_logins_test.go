@@ -141,7 +141,7 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 			const unit = "/etc/systemd/system/patroni.service"
 			m.Lay(unit, "root", "root", 0o644, "[Service]\nUser=postgres\n#ExecReload=/bin/kill -s HUP $MAINPID\n")
 			m.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres", Path: unit}}
-		}, "client-credentials", "cannot make this client load them"},
+		}, "client-credentials", "cannot make this client load a login"},
 		"a Patroni below a script": {startBelowScript, "client-credentials", "main process"},
 		"a Patroni that has outlived its script": {func(g *fake.Rig, m *fake.Machine) {
 			startBelowScript(g, m)

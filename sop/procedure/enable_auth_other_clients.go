@@ -46,6 +46,10 @@ func patronictlLogsIn() plan.Safeguard {
 
 // unknownClientsLogIn requires that no unknown client is connected, because its login cannot be checked.
 func unknownClientsLogIn() plan.Safeguard {
+	return refuseUnknownClients("create a user for each of those clients, and restart it with that login")
+}
+
+func refuseUnknownClients(remedy string) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.UnknownClients, func(v view.View) error {
 		hasCheckedClients := func(address string) bool {
 			isAdminHost := func(own string) bool { return view.HostOfURL(own) == address }
@@ -58,8 +62,7 @@ func unknownClientsLogIn() plan.Safeguard {
 		return &plan.Refusal{
 			Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
 			Needed: "a manual check of those clients",
-			Hint: advice.Say("create a user for each of those clients, and restart it with that login; " +
-				"then add -waive=unknown-clients"),
+			Hint:   advice.Say(remedy + "; then add -waive=unknown-clients"),
 		}
 	}))
 }

@@ -70,15 +70,17 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 		Needed: "a client that logs in",
 		Hint:   advice.Say(addLoginByHand),
 	}
+	if c.IsComplete() {
+		refusal.Found = c.Path + " has an outdated password"
+		refusal.Hint = advice.Say("put the password in " + plan.PasswordVariable(c.User) + " into the file, and restart the client")
+	}
 	h := v.HostOrZero(c.Host)
 	_, unwritable := plan.WriteClientLogin{Host: c.Host, Path: c.Path}.Write(v)
 	runs := h.RunsClient(c.Client) || c.Client.MainPID(h.Facts) != 0 // a process may outlive its unit
 	switch {
 	case runs && !step.CanLoadLogin(v, c):
-		refusal.Found += ", and etcdrill cannot make this client load them: it reloads or restarts only one " +
-			c.Client.Kind.Title() + " on a host, and needs a unit for that. Patroni must be that unit's " +
-			"main process, and the unit must have Type=notify-reload or ExecReload=/bin/kill -s HUP $MAINPID"
-	case plan.InventoryPassword(v, c.Host) == "":
+		refusal.Found += ", and " + whyLoginCannotBeLoaded(c)
+	case plan.WantedPassword(v, c) == "":
 		refusal.Found += ", and " + varname.ClientPassword + " is not set for this host, or cannot be resolved"
 		refusal.Hint = advice.Say("choose a password for each PostgreSQL cluster, and set it as " +
 			varname.ClientPassword + " on that cluster's group in " + v.Inventory.Path)
@@ -88,6 +90,12 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 		return nil
 	}
 	return &refusal
+}
+
+func whyLoginCannotBeLoaded(c plan.ClientCredentials) string {
+	return "etcdrill cannot make this client load a login: it reloads or restarts only one " +
+		c.Client.Kind.Title() + " on a host, and needs a unit for that. Patroni must be that unit's " +
+		"main process, and the unit must have Type=notify-reload or ExecReload=/bin/kill -s HUP $MAINPID"
 }
 
 const addLoginByHand = "add a user and password to the file, and reload the client. They are harmless while " +
@@ -234,7 +242,7 @@ func checkClientLogin(v view.View, c plan.ClientCredentials) error {
 			Needed: "a client that logs in",
 			Hint:   advice.Say(addLoginByHand),
 		}
-	case c.User == view.RootName && c.Password != root:
+	case c.User == view.RootName && c.Password != root && c.Password != v.WantedRootPassword():
 		return &plan.Refusal{
 			Host: c.Host,
 			Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get",

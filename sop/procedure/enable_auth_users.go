@@ -59,7 +59,7 @@ func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
 	var users []string
 	for user, logins := range loginsByUser(v) {
 		isFromInventory := func(c plan.ClientCredentials) bool { return c.Password == plan.InventoryPassword(v, c.Host) }
-		if slices.ContainsFunc(logins, isFromInventory) {
+		if slices.ContainsFunc(logins, isFromInventory) && user == plan.PermanentUser(user) {
 			users = append(users, user)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // InstallClientEnv writes etcdctl's environment on members and infra hosts. A file that
 // already lists this cluster is edited; any other is replaced. If authentication is
-// enabled, each host also gets root's password.
+// enabled, each host also gets root's password, and so does a patronictl that logs in as root.
 type InstallClientEnv struct{}
 
 // String implements Procedure.
@@ -32,6 +32,9 @@ func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 	var steps []plan.Step
 	for _, h := range hosts {
 		steps = append(steps, step.SetUpLoginIfEnabled(v, h, ifReachable(v, installClientEnv(v, h)))...)
+	}
+	if on, _ := v.AuthEnabled(); on && v.Admin.User == view.RootName { // etcd has accepted its password
+		steps = append(steps, step.UpdatePatronictls(plan.AccountOf(v, view.RootName))...)
 	}
 	pl := plan.Plan{
 		Needs: append([]plan.Safeguard{

@@ -109,11 +109,12 @@ func maintenanceTargets() []Target {
 		Check:    checkRotateCerts,
 		Build:    buildRotateCerts,
 	}, {
-		Name: "enableAuth", Summary: "enables authentication",
+		Name: "enableAuth", Summary: "enables authentication, or changes a password",
 		About: "It creates etcd's root user with the password in `ETCDCTL_PASSWORD` or `etcd_root_password`, and " +
 			"writes `etcd.pass` and the login in `etcdctl.sh` on the members. It creates the users that Patroni and " +
 			"vip-manager log in as. A client without a login gets one, with the password in `pg_etcd_password`, and " +
-			"is reloaded or restarted before authentication is enabled.",
+			"is reloaded or restarted before authentication is enabled. If one of those two variables has " +
+			"changed, it changes that password in etcd and in the files that have it.",
 		Flags:    append(procedureFlags(), twinData()),
 		Examples: []string{"etcdrill enableAuth -plan", "etcdrill enableAuth"},
 		See:      "tasks/authentication.md",

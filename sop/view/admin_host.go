@@ -67,6 +67,8 @@ type AdminView struct {
 	// Password is that of AdminView.User, used to check whether a client has the same one. It is
 	// never printed.
 	Password string
+	// HasFormerPassword is set if Password is from etcd.pass, because etcd rejects the one in the inventory.
+	HasFormerPassword bool
 	// Connections are the local addresses of etcdrill's own connections to members, as
 	// "address:port".
 	Connections []string

@@ -12,6 +12,8 @@ type AuthState struct {
 	Roles map[string][]*authpb.Permission // permissions by role
 	// Logins has the result of each client login that was tested; empty means success.
 	Logins map[string]string
+	// WantedPasswords says whether etcd accepts the wanted password, for each user for which that was tested.
+	WantedPasswords map[string]bool
 }
 
 // ReportedAuth returns the users and roles that an available voter reported. It returns nil if they
@@ -48,6 +50,20 @@ func (v View) AuthEnabled() (on, known bool) {
 type LostAuth struct {
 	Users []string // sorted; empty if they could not be listed
 	Path  string   // of the record; empty if nothing is recorded yet
+}
+
+// HasWantedPassword reports whether etcd was seen to accept the wanted password for a user.
+func (v View) HasWantedPassword(user string) bool {
+	a := ReportedAuth(v)
+	return a != nil && a.WantedPasswords[user]
+}
+
+// WantedRootPassword is the password that root should have, or "" if it is not known.
+func (v View) WantedRootPassword() string {
+	if v.Admin.HasFormerPassword {
+		return v.Wanted.RootPassword
+	}
+	return v.RootPassword()
 }
 
 // RootPassword is root's password, or "" if it is not known.

@@ -106,6 +106,17 @@ func (a authClient) UserAdd(ctx context.Context, in *pb.AuthUserAddRequest, _ ..
 	})
 }
 
+// UserChangePassword implements pb.AuthClient.
+func (a authClient) UserChangePassword(ctx context.Context, in *pb.AuthUserChangePasswordRequest, _ ...grpc.CallOption) (*pb.AuthUserChangePasswordResponse, error) {
+	return nil, a.change(ctx, func(c *Cluster) error {
+		if c.Users[in.Name] == nil {
+			return rpctypes.ErrUserNotFound
+		}
+		c.Users[in.Name].Password = in.Password
+		return nil
+	})
+}
+
 func (a authClient) UserGrantRole(ctx context.Context, in *pb.AuthUserGrantRoleRequest, _ ...grpc.CallOption) (*pb.AuthUserGrantRoleResponse, error) {
 	return nil, a.change(ctx, func(c *Cluster) error {
 		c.Users[in.User].Roles = append(c.Users[in.User].Roles, in.Role)

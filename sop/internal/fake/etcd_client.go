@@ -32,6 +32,23 @@ type Client struct {
 	w        *world
 	op       *Operator
 	endpoint string
+	as       *observe.Login // nil for the operator's own login
+}
+
+// AllowOtherLogins lets the operator connect with another password than its own, as the real program can.
+func (op *Operator) AllowOtherLogins() {
+	op.Site.DialAs = func(user, password string) observe.Dialer {
+		return func(_ context.Context, endpoint string) (observe.Etcd, error) {
+			return &Client{w: op.Rig.World, op: op, endpoint: endpoint, as: &observe.Login{User: user, Password: password}}, nil
+		}
+	}
+}
+
+func (e *Client) credentials() (user, password string) {
+	if e.as != nil {
+		return e.as.User, e.as.Password
+	}
+	return e.op.User, e.op.Site.Password
 }
 
 // What a call requires.
@@ -105,10 +122,11 @@ func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Clus
 	if _, busy := c.Busy[p.ID]; busy {
 		return true, nil
 	}
-	if c.Auth && e.op.User == "" && what != login {
+	user, password := e.credentials()
+	if c.Auth && user == "" && what != login {
 		return false, rpctypes.ErrUserEmpty
 	}
-	if u := c.Users[e.op.User]; c.Auth && u != nil && e.op.Site.Password != "" && u.Password != e.op.Site.Password {
+	if u := c.Users[user]; c.Auth && u != nil && password != "" && u.Password != password {
 		return false, rpctypes.ErrAuthFailed
 	}
 	if entry := c.Members[p.ID]; needs != local && entry != nil && entry.Learner {

@@ -719,7 +719,7 @@ func (g *Rig) Infra(name string) {
 	env := config.ClientEnv{Endpoints: urls, CAFile: config.InfraCAPath, CertFile: config.InfraCertPath, KeyFile: config.InfraKeyPath}
 	m.Lay(config.EnvPath, "root", "root", 0o644, string(env.Render()))
 	m.Lay(config.PatronictlInfraPath, "root", "admin", 0o640, strings.ReplaceAll(patroniText("", "", name, bare), "/pg/cert/server", "/etc/pki/infra"))
-	m.Replace(config.PatronictlInfraPath, "  password: 'hush'", "  username: root\n  password: 'hush'")
+	m.Replace(config.PatronictlInfraPath, "  password: 'hush'", "  username: root\n  password: "+Secret)
 }
 
 // Client changes the state of a PostgreSQL host as the directive specifies.

@@ -275,7 +275,7 @@ func (g *Rig) LockedOutClients() (names []string) {
 	g.World.Tick()
 	admits := func(name, password, key string) bool {
 		user := c.Users[name]
-		return !c.Auth || user != nil && user.Password == password && c.mayRead(user, key)
+		return !c.Auth || user != nil && user.Password == password && (slices.Contains(user.Roles, view.RootName) || c.mayRead(user, key))
 	}
 	for _, m := range g.World.Machines {
 		if p := m.Patroni; p != nil && p.On {

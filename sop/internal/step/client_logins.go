@@ -171,7 +171,7 @@ func vipManagerLogins(v view.View, p health.PostgresView) (r EndpointUpdate) {
 			continue
 		}
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), VIPConfigValid(h))
-		r.add(view.VIPConf, []string{h}, restartForLogin(v, c, p)...)
+		r.add(view.VIPConf, []string{h}, restartForLogin(v, c, p, plan.All(hasLogin(c), loginIsLoaded(c)))...)
 		if ip, _ := vipConfig(v, h); v.HasAddress(h, ip) {
 			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
@@ -179,8 +179,8 @@ func vipManagerLogins(v view.View, p health.PostgresView) (r EndpointUpdate) {
 	return r
 }
 
-func restartForLogin(v view.View, c plan.ClientCredentials, p health.PostgresView) []plan.Step {
-	h, loaded := c.Host, plan.All(hasLogin(c), loginIsLoaded(c))
+func restartForLogin(v view.View, c plan.ClientCredentials, p health.PostgresView, loaded plan.Condition) []plan.Step {
+	h := c.Host
 	file := plan.EndpointChange{}.RefreshFor(h, c.Client)
 	return []plan.Step{
 		plan.Step{
@@ -216,6 +216,9 @@ func (r *EndpointUpdate) writeLogins(v view.View, name string, kind clients.Kind
 				r.add(file, []string{name}, plan.UnknownWithoutRoot(v, plan.StepWriteClientLogin, title, name, c.Path)...)
 			}
 			continue
+		}
+		if c.IsComplete() {
+			title = "update the password in " + path.Base(c.Path)
 		}
 		if plan.LacksLogin(v, c) {
 			r.add(file, []string{name}, plan.Step{
@@ -275,15 +278,15 @@ func loginIsLoaded(c plan.ClientCredentials) plan.Condition {
 	}
 }
 
-// hasLogin holds when a client's file has a user and a password.
+// hasLogin holds when a client's file has a user and a password that is not outdated.
 func hasLogin(was plan.ClientCredentials) plan.Condition {
 	return func(v view.View) error {
 		c, err := plan.WriteClientLogin{Host: was.Host, Path: was.Path}.Login(v)
 		if err != nil {
 			return err
 		}
-		if !c.IsComplete() {
-			return fmt.Errorf("%s on %s has no user and password", c.Path, c.Host)
+		if !c.IsComplete() || plan.LacksLogin(v, c) {
+			return fmt.Errorf("%s on %s has no valid user and password", c.Path, c.Host)
 		}
 		return nil
 	}

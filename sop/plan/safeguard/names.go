@@ -115,6 +115,8 @@ const (
 	Auth                = "auth"
 	RootPassword        = "root-password"
 	ClientCredentials   = "client-credentials"
+	PasswordChange      = "password-change"
+	PasswordCopies      = "password-copies"
 	PatronictlLogin     = "patronictl-login"
 	ClientsTold         = "clients-told"
 	EnvCredentials      = "env-credentials"

@@ -638,6 +638,15 @@ var topics = []struct {
 			"which for an existing user is the one in etcd. A client that logs in as root must have the password " +
 			"that etcdrill will set for root",
 	}, {
+		Name: "password-change",
+		Checks: "refuses to change a password unless every known client with that password can get the new one and " +
+			"load it. Before a login ends, all of them must have left it",
+	}, {
+		Name: "password-copies",
+		Checks: "refuses to change a password that is also in a file of `etcd_client_files`, " +
+			"or in another file than `etcd.pass` that `etcdctl.sh` reads",
+		Risk: "the program that reads that file is locked out until you update it",
+	}, {
 		Name:   "patronictl-login",
 		Checks: "refuses to enable authentication while patronictl's file on an infra host has no login",
 		Risk:   "patronictl on that host is locked out until its file has a login",

@@ -97,19 +97,27 @@ func passwordFilesOutdated(v view.View) []advice.Finding {
 	if on, _ := v.AuthEnabled(); !on || !v.Linear || v.Admin.User != view.RootName || v.FirstAuthRejection() != nil {
 		return nil
 	}
+	var all []advice.Finding
+	install := advice.Steps{advice.Do(advice.Run(advice.TargetClientEnv).With(advice.FlagInstall))}
+	for _, c := range plan.PatronictlLogins(v) {
+		if c.User == view.RootName && c.Password != v.RootPassword() {
+			message := c.Path + " on " + c.Host + " does not have root's password, so patronictl is locked out"
+			all = append(all, advice.Finding{Host: c.Host, Message: message, Advice: install})
+		}
+	}
 	hosts := step.HostsWithOtherPassword(v, plan.ClientEnvHosts(v))
 	if len(hosts) == 0 {
-		return nil
+		return all
 	}
 	f := advice.Finding{Message: config.PassPath + " on " + strings.Join(hosts, ", ") + " does not have root's password",
-		Advice: advice.Steps{advice.Do(advice.Run(advice.TargetClientEnv).With(advice.FlagInstall))}}
+		Advice: install}
 	if !slices.ContainsFunc(hosts, func(h string) bool {
 		env, _ := config.ParseClientEnv(v.HostOrZero(h).Facts.Files[config.EnvPath].Content) // if not, it names no file
 		return env.UserFile == config.PassPath
 	}) {
 		f.Severity = advice.SeverityInfo
 	}
-	return []advice.Finding{f}
+	return append(all, f)
 }
 
 func credentialsRejected(v view.View) []advice.Finding {
@@ -118,7 +126,8 @@ func credentialsRejected(v view.View) []advice.Finding {
 		return nil
 	}
 	return []advice.Finding{{Message: fmt.Sprintf("the member on %s does not accept user %s as an administrator: %s", l.Host, v.Admin.User, textfmt.FirstLine(l.Denied)),
-		Advice: advice.Steps{advice.Say("Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory."),
+		Advice: advice.Steps{advice.Say("Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. "+
+			"If you have put a new password there, %s gives it to root.", advice.Run(advice.TargetEnableAuth)),
 			remedy.PasswordResetChoices(v)}}}
 }
 

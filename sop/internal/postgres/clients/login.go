@@ -21,9 +21,18 @@ var loginKeys = map[Kind][2][]string{
 	VIPManager: {{"etcd-user"}, {"etcd-password"}},
 }
 
-// WithLogin returns the client's file with a user and a password, and without access for other users. All
-// other lines stay as they are. It fails unless the client would then use that login.
+// WithLogin is WithOtherLogin for a file that gets its first password, so that other users lose their access.
 func (c Client) WithLogin(facts host.Facts, user, password string) (host.File, error) {
+	file, err := c.WithOtherLogin(facts, user, password)
+	if err != nil {
+		return host.File{}, err
+	}
+	return c.closedToOthers(facts, file)
+}
+
+// WithOtherLogin returns the client's file with a user and a password. All other lines stay as they are. It fails
+// unless the client would then use that login.
+func (c Client) WithOtherLogin(facts host.Facts, user, password string) (host.File, error) {
 	file := facts.Files[c.Path]
 	if !file.Exists {
 		return host.File{}, errors.New("the file does not exist")
@@ -31,23 +40,32 @@ func (c Client) WithLogin(facts host.Facts, user, password string) (host.File, e
 	if unknown := c.Access(facts).Unknown; unknown != nil {
 		return host.File{}, unknown
 	}
-	before, keys := file.Content, loginKeys[c.Kind]
-	for i, value := range []string{user, password} {
-		quoted := strconv.QuoteToASCII(value) // Patroni reads its file in the encoding of its locale
-		var err error
-		if file.Content, err = setKey(file.Content, keys[i], quoted); err != nil {
-			return host.File{}, err
-		}
-	}
-	if !differOnlyIn(before, file.Content, keys[:]) {
-		return host.File{}, errors.New("other keys might change with the login")
+	var err error
+	if file.Content, err = SetLogin(c.Kind, file.Content, user, password); err != nil {
+		return host.File{}, err
 	}
 	facts.Files = maps.Clone(facts.Files)
 	facts.Files[c.Path] = file
 	if r := c.Access(facts).Request; r.User != user || r.Password != password {
 		return host.File{}, errors.New("a URL, a variable, an option or another file would override the login")
 	}
-	return c.closedToOthers(facts, file)
+	return file, nil
+}
+
+// SetLogin sets the user and the password in the content of a file.
+func SetLogin(kind Kind, before []byte, user, password string) (after []byte, err error) {
+	keys := loginKeys[kind]
+	after = before
+	for i, value := range []string{user, password} {
+		quoted := strconv.QuoteToASCII(value) // Patroni reads its file in the encoding of its locale
+		if after, err = setKey(after, keys[i], quoted); err != nil {
+			return nil, err
+		}
+	}
+	if !differOnlyIn(before, after, keys[:]) {
+		return nil, errors.New("other keys might change with the login")
+	}
+	return after, nil
 }
 
 // setKey is config.SetKey, which can also add a key to a section in brackets.

@@ -1,0 +1,250 @@
+package step
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// A LoginSwitch moves some clients from one valid login to another.
+type LoginSwitch struct {
+	Clients []plan.ClientCredentials
+	User    string // it has the wanted password by then
+}
+
+// Hosts returns the hosts of the clients.
+func (s LoginSwitch) Hosts() (hosts []string) {
+	for _, c := range s.Clients {
+		hosts = append(hosts, c.Host)
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// Update returns the steps. In each PostgreSQL cluster, the replicas come first and the holder of the VIP last.
+func (s LoginSwitch) Update(v view.View) (all EndpointUpdate) {
+	rest := s.Clients
+	for _, p := range s.clusters(v) {
+		var r EndpointUpdate
+		s.switchPatronis(&r, v, p)
+		s.switchVIPManagers(&r, v, p)
+		all.merge(r.forPostgres(p.Name))
+		rest = slices.DeleteFunc(slices.Clone(rest), func(c plan.ClientCredentials) bool { return slices.Contains(p.Hosts, c.Host) })
+	}
+	for _, c := range rest {
+		all.add(plan.ClientFileKinds[c.Client.Kind], []string{c.Host}, s.write(c))
+	}
+	return all
+}
+
+func (s LoginSwitch) clusters(v view.View) (all []health.PostgresView) {
+	for _, cluster := range PostgresClusters(v) {
+		hasClient := func(c plan.ClientCredentials) bool {
+			pg, _ := v.Wanted.PostgresOn(c.Host)
+			return pg.Cluster == cluster
+		}
+		if slices.ContainsFunc(s.Clients, hasClient) {
+			all = append(all, health.PostgresState(v, cluster))
+		}
+	}
+	return all
+}
+
+func (s LoginSwitch) on(name string, kind clients.Kind) []plan.ClientCredentials {
+	return slices.DeleteFunc(slices.Clone(s.Clients), func(c plan.ClientCredentials) bool {
+		return c.Host != name || c.Client.Kind != kind
+	})
+}
+
+func (s LoginSwitch) switchPatronis(r *EndpointUpdate, v view.View, p health.PostgresView) {
+	var reloaded, unchecked []string
+	check := func() {
+		if len(unchecked) > 0 {
+			wait := waitForPostgres(p, reloaded)
+			wait.Until = s.patronisHaveSwitched(p, slices.Clone(reloaded))
+			r.add(view.PatroniConf, unchecked, wait)
+		}
+		unchecked = nil
+	}
+	for _, h := range p.Hosts {
+		if h == p.Leader {
+			check()
+		}
+		for _, c := range s.on(h, clients.Patroni) {
+			r.add(view.PatroniConf, []string{h}, s.write(c))
+			if !v.HostOrZero(h).RunsClient(c.Client) {
+				continue
+			}
+			reload := reloadForLogin(c, p, PostgresHealthy(p))
+			reload.Until = s.isLoadedBy(c)
+			r.add(view.PatroniConf, []string{h}, reload)
+			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
+			reloaded = append(reloaded, h)
+			unchecked = append(unchecked, h)
+		}
+	}
+	check()
+	if len(reloaded) > 0 {
+		r.Needs = append(r.Needs, PostgresHealthy(p))
+	}
+}
+
+func (s LoginSwitch) switchVIPManagers(r *EndpointUpdate, v view.View, p health.PostgresView) {
+	for _, h := range VIPOrder(v, p) {
+		for _, c := range s.on(h, clients.VIPManager) {
+			r.add(view.VIPConf, []string{h}, s.write(c))
+			if !v.HostOrZero(h).RunsClient(c.Client) {
+				continue
+			}
+			r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), VIPConfigValid(h))
+			r.add(view.VIPConf, []string{h}, restartForLogin(v, c, p, s.isLoadedBy(c))...)
+			if ip, _ := vipConfig(v, h); v.HasAddress(h, ip) {
+				r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
+			}
+		}
+	}
+}
+
+func (s LoginSwitch) edit(c plan.ClientCredentials) plan.ReplaceLogin {
+	return plan.ReplaceLogin{Host: c.Host, Path: c.Path, User: s.User}
+}
+
+// isWritten is false until etcd accepts the login, because until then the file has to get another one first.
+func (s LoginSwitch) isWritten(c plan.ClientCredentials) plan.Condition {
+	return plan.All(HasWantedPassword(s.User), s.edit(c).Holds)
+}
+
+func (s LoginSwitch) write(c plan.ClientCredentials) plan.Step {
+	return plan.Step{
+		ID:    plan.StepWriteClientLogin,
+		Title: "log in as " + s.User + " in " + path.Base(c.Path),
+		Host:  c.Host,
+		Act:   s.edit(c),
+		Until: s.isWritten(c),
+	}
+}
+
+func (s LoginSwitch) isLoadedBy(c plan.ClientCredentials) plan.Condition {
+	return plan.All(s.isWritten(c), loginIsLoaded(c), func(v view.View) error {
+		h := v.HostOrZero(c.Host)
+		if c.Client == h.PatroniClient() && h.RunsClient(c.Client) && isReloadPending(v, c.Host) {
+			return fmt.Errorf("Patroni on %s has not been reloaded yet", c.Host)
+		}
+		return nil
+	})
+}
+
+// patronisHaveSwitched holds when the Patronis on some hosts have carried out their reloads, and PostgreSQL runs as before.
+func (s LoginSwitch) patronisHaveSwitched(p health.PostgresView, hosts []string) plan.Condition {
+	return func(v view.View) error {
+		var told []string
+		for _, name := range hosts {
+			for _, c := range s.on(name, clients.Patroni) {
+				if err := s.isInUseBy(v, c); err != nil {
+					return err
+				}
+			}
+			if h := v.HostOrZero(name); !startedSinceChange(h, h.PatroniClient()) {
+				told = append(told, name)
+			}
+		}
+		return PostgresKeepsRunning(p, told)(v)
+	}
+}
+
+// isInUseBy returns nil if a client uses the new login from now on, whether it runs or is started later.
+func (s LoginSwitch) isInUseBy(v view.View, c plan.ClientCredentials) error {
+	if err := s.isLoadedBy(c)(v); err != nil {
+		return err
+	}
+	h := v.HostOrZero(c.Host)
+	if !h.RunsClient(c.Client) || startedSinceChange(h, c.Client) {
+		return nil
+	}
+	if c.Client != h.PatroniClient() {
+		return fmt.Errorf("the client with %s on %s has not been restarted", c.Path, c.Host)
+	}
+	return patroniHasLooped(v, c.Host, v.Admin.Clients.Patroni[c.Host].ReloadedAt)
+}
+
+func patroniHasLooped(v view.View, name string, since time.Time) error {
+	m, err := v.PatroniStatusOn(name)
+	if err != nil {
+		return err
+	}
+	if !health.ReloadApplied(v, v.HostOrZero(name), m, since) {
+		return fmt.Errorf("Patroni on %s has not contacted etcd since the change", name)
+	}
+	return nil
+}
+
+// IsComplete holds when no known client of the account uses another login. That includes one that has
+// been started or configured since the plan was made.
+func (s LoginSwitch) IsComplete(v view.View) error {
+	for _, c := range slices.Concat(s.Clients, plan.AccountOf(v, s.User).Clients) {
+		if err := s.isInUseBy(v, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FinalChecks wait until each Patroni has done without the temporary user, once isRemoved holds. Until then
+// it has used that user's token.
+func (s LoginSwitch) FinalChecks(v view.View, isRemoved plan.Condition) (steps []plan.Step) {
+	for _, p := range s.clusters(v) {
+		haveLooped := func(v view.View) error {
+			for _, name := range p.Hosts {
+				if _, answered := p.Reports[name]; !answered {
+					continue
+				}
+				if err := patroniHasLooped(v, name, v.Admin.Clients.UserRemoved); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		if len(p.Reports) > 0 {
+			wait := waitForPostgres(p, p.Hosts)
+			wait.Until = plan.All(isRemoved, haveLooped, PostgresKeepsRunning(p, nil))
+			wait.PostgresCluster = p.Name
+			steps = append(steps, wait.Reading(fact.MembersAgain))
+		}
+	}
+	return steps
+}
+
+// HasWantedPassword holds when etcd has accepted the wanted password for a user.
+func HasWantedPassword(user string) plan.Condition {
+	return func(v view.View) error {
+		if !v.HasWantedPassword(user) {
+			return fmt.Errorf("etcd has not accepted the password in %s for the user %s", plan.PasswordVariable(user), user)
+		}
+		return nil
+	}
+}
+
+// UpdatePatronictls returns the steps that give an account's password to patronictl.
+func UpdatePatronictls(a plan.Account) (steps []plan.Step) {
+	for _, c := range a.Patronictls {
+		if a.Password == "" || !a.IsOutdated(c) {
+			continue
+		}
+		edit := plan.ReplaceLogin{Host: c.Host, Path: c.Path, User: a.User}
+		steps = append(steps, plan.Step{
+			ID:    plan.StepWriteClientLogin,
+			Title: "update the password in " + path.Base(c.Path),
+			Host:  c.Host,
+			Act:   edit,
+			Until: edit.Holds,
+		})
+	}
+	return steps
+}
