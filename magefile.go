@@ -76,8 +76,9 @@ func Status(
 	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; implies -sudo
 	verbose *bool, // also list each file that only root can read, and keep raw gRPC errors
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	metrics *string, // also write the result to this file, in Prometheus's text format
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, lab)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, lab, metrics)
 }
 
 // Inventory has the targets inventory:...
@@ -495,7 +496,7 @@ func StartCluster(
 // Snapshot saves a backup of the key space to a file and verifies it.
 func Snapshot(
 	ctx context.Context,
-	file string, // file to write; it must not exist
+	file string, // file to write, which must not exist; or DIR/, a directory in which the file gets a new name
 	survivors *bool, // without a quorum: copy the data of the most advanced member
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
@@ -511,15 +512,17 @@ func Snapshot(
 	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	keep *int, // with DIR/: afterwards, delete all but this many of the cluster's backups there
+	prove *bool, // restore the file into a throwaway member on this host, and compare it with its source
 	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab, keep, prove, inventoryOnly)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
 func Restore(
 	ctx context.Context,
-	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip
+	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved
 	again *bool, // restore a snapshot that was restored here before
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab

@@ -30,6 +30,9 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 	if c.Bool("sudo") && (c.Bool("rehearse") || !c.Bool("plan")) {
 		return exitf(output.ExitUsage, "%s: -sudo is only for a dry run; a real run and a rehearsal use sudo without it", c.Target)
 	}
+	if provesExistingFile(c) {
+		return p.proveFile(ctx, c)
+	}
 	var faults []scenario.Strike
 	if c.Has("fault") {
 		var err error

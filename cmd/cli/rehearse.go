@@ -70,6 +70,10 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 		Lab: lab.Lab, Machines: lab.Machines, Snapshot: snapshot, Revision: v.Revision(),
 		Prefix: s.prefix(), Verbose: s.call.Bool("verbose"),
 	}
+	restore, isRestore := p.(procedure.Restore)
+	if isRestore && filepath.Base(restore.File) != filepath.Base(spec.Args[1]) {
+		spec.Args[1] = restore.File // of a directory, from which the twin could choose another file
+	}
 	if _, spec.Cache, err = labdir.Container(); err != nil {
 		return infrastructure(err)
 	}

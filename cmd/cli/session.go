@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
+	"github.com/etcdrill/etcdrill/lab/throwaway"
 	"github.com/etcdrill/etcdrill/scenarios/runs/interactive"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
@@ -107,7 +108,7 @@ func (s *session) useInventory(inv *inventory.Inventory, name string) (err error
 		State: state, PKI: pki.Dir(keys),
 		Resolve: net.DefaultResolver.LookupHost, Ask: observe.AskVersion, Etcdutl: etcdutl.Run, Free: engine.FreeBytes,
 		Now: time.Now, Random: rand.Reader, Deadlines: plan.LongerDeadlines(s.group.TimeoutFactor), Self: engine.Self(),
-		Meter: observe.NewMeter(time.Now),
+		Meter: observe.NewMeter(time.Now), Throwaway: throwaway.Restore,
 	}
 	if s.call.Has("inventory") {
 		s.site.Edit = s.call.Text("inventory")

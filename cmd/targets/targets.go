@@ -421,7 +421,7 @@ func StartCluster(
 // Snapshot saves a backup of the key space to a file and verifies it.
 func Snapshot(
 	ctx context.Context,
-	file string, // file to write; it must not exist
+	file string, // file to write, which must not exist; or DIR/, a directory in which the file gets a new name
 	survivors *bool, // without a quorum: copy the data of the most advanced member
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
@@ -441,7 +441,7 @@ func Snapshot(
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
 func Restore(
 	ctx context.Context,
-	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip
+	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved
 	again *bool, // restore a snapshot that was restored here before
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab

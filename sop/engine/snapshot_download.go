@@ -35,12 +35,9 @@ type download struct {
 	err   error
 }
 
-// PartSuffix ends the name of a snapshot file until its download is complete.
-const PartSuffix = ".part"
-
 // StartDownload starts to save what send writes. The caller must call discard.
 func StartDownload(ctx context.Context, path string, expected int64, send func(context.Context, io.Writer) error) (*download, error) {
-	part, err := os.OpenFile(path+PartSuffix, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
+	part, err := os.OpenFile(path+snapshotfile.PartSuffix, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +123,7 @@ func (d *download) Discard() {
 
 // RemoveAbandonedDownloads removes the partial snapshots that killed runs left in a directory.
 func RemoveAbandonedDownloads(dir string) {
-	for _, name := range statedir.GlobIn(dir, "*.db"+PartSuffix) {
+	for _, name := range statedir.GlobIn(dir, "*.db"+snapshotfile.PartSuffix) {
 		if f, err := os.Open(name); err == nil {
 			if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
 				_ = os.Remove(name) // it only takes space

@@ -122,7 +122,7 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 				require.NoError(g.T, err)
 				require.NotZero(g.T, checked)
 				require.Equal(g.T, c.downloads, downloads.Load())
-				require.Empty(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"+engine.PartSuffix))
+				require.Empty(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"+snapshotfile.PartSuffix))
 			})
 		})
 	}
@@ -137,7 +137,7 @@ func TestRunThatStopsEarlyLeavesNoDownload(t *testing.T) {
 		defer interrupt()
 		op.Runner.Point = func(p engine.Point) {
 			if p.N == 1 {
-				require.Len(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"+engine.PartSuffix), 1)
+				require.Len(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"+snapshotfile.PartSuffix), 1)
 				interrupt()
 			}
 		}

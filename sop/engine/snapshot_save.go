@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -25,22 +25,40 @@ import (
 // saveSnapshot streams the key space of a follower to a file, verifies it, and writes a
 // record beside it.
 func saveSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View) (answer string, err error) {
-	d := awaitPrefetch(ctx, s, a, v)
-	if d == nil {
-		if d, err = downloadSnapshot(ctx, s, a, v, false); err != nil {
-			return "", err
-		}
+	if a.InSeries {
+		return saveToSeries(ctx, s, a, v)
+	}
+	d, saved, err := receiveSnapshot(ctx, s, a, v)
+	if err != nil {
+		return "", err
 	}
 	defer d.Discard()
-	saved, err := d.Wait(ctx)
+	if _, err := d.commit(); err != nil {
+		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
+	}
+	if answer, err = recordSnapshot(s, saved, a.To != ""); err != nil {
+		return "", err
+	}
+	return withProof(ctx, s, a, saved, answer)
+}
+
+// receiveSnapshot downloads and verifies a snapshot. The caller must commit or discard the download.
+func receiveSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View) (d *memberDownload, saved view.Saved, err error) {
+	if d = awaitPrefetch(ctx, s, a, v); d == nil {
+		if d, err = downloadSnapshot(ctx, s, a, v, false); err != nil {
+			return nil, saved, err
+		}
+	}
+	saved, err = d.Wait(ctx)
 	if err == nil {
-		saved, err = d.commit()
+		saved.Path, err = filepath.Abs(d.path)
 	}
 	if err != nil {
+		d.Discard()
 		if a.Only {
 			err = withDonor(err, a.From, plan.DonorChosen(a))
 		}
-		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
+		return nil, saved, fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
 	}
 	saved.From, saved.ClusterID, saved.Members, saved.Version = d.from.Endpoint, d.cluster, d.members, d.from.Version
 	saved.Taken = d.ended.UTC()
@@ -49,7 +67,10 @@ func saveSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot,
 	if plan.DonorChosen(a) { // it need not be the data of the cluster
 		saved.Survivor, saved.Members = false, nil
 	}
-	return recordSnapshot(s, saved, d.path, a.To != "")
+	if a.To != "" && !a.Only {
+		saved.SourceHash = sourceHash(ctx, s, d.from, saved)
+	}
+	return d, saved, nil
 }
 
 // A memberDownload is the download of a snapshot from a running member.
@@ -108,42 +129,45 @@ func downloadSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnaps
 }
 
 // recordSnapshot writes what is known of a snapshot beside it.
-func recordSnapshot(s *observe.Observer, saved view.Saved, path string, elsewhere bool) (string, error) {
-	b, err := json.MarshalIndent(saved, "", "  ")
-	if err != nil {
-		return "", fmt.Errorf("save snapshot: %w", err)
-	}
-	if err := atomicfile.Write(path+".json", append(b, '\n'), 0o600); err != nil {
-		return "", fmt.Errorf("save snapshot: %w", err)
+func recordSnapshot(s *observe.Observer, saved view.Saved, elsewhere bool) (string, error) {
+	if err := writeSnapshotRecord(saved.Path+".json", saved); err != nil {
+		return "", err
 	}
 	if elsewhere {
-		// Record it in the snapshots directory too, so that it counts like one that is stored
-		// there.
-		if err := os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700); err == nil {
-			name := journal.RunStamp(s.Now()) + ".elsewhere.json"
-			if abs, err := filepath.Abs(path); err == nil {
-				saved.Path = abs
-				if b, err := json.MarshalIndent(saved, "", "  "); err == nil {
-					_ = atomicfile.Write(filepath.Join(s.StateDir().SnapshotsDir(), name), b, 0o600) // best effort
-				}
-			}
-		}
+		recordElsewhere(s, saved)
 	}
 	if err := PruneSnapshots(s, statedir.SnapshotsToKeep); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s",
-		saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12]), nil
+	return describeSnapshot(saved), nil
+}
+
+func writeSnapshotRecord(path string, saved view.Saved) error {
+	b, err := json.MarshalIndent(saved, "", "  ")
+	if err == nil {
+		err = atomicfile.Write(path, append(b, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("save snapshot: %w", err)
+	}
+	return nil
+}
+
+// recordElsewhere records a snapshot in the snapshots directory too, so that it counts like one that is stored there.
+func recordElsewhere(s *observe.Observer, saved view.Saved) {
+	if os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700) == nil {
+		_ = writeSnapshotRecord(s.StateDir().RecordOfSnapshotElsewhere(s.Now()), saved) // best effort
+	}
+}
+
+func describeSnapshot(saved view.Saved) string {
+	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s", saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12])
 }
 
 // PruneSnapshots removes old snapshots from the admin host's snapshots directory.
 func PruneSnapshots(s *observe.Observer, last int) error {
 	for _, name := range s.StateDir().OldSnapshots(last) {
-		err := os.Remove(name)
-		if jerr := os.Remove(name + ".json"); !errors.Is(jerr, fs.ErrNotExist) {
-			err = errors.Join(err, jerr)
-		}
-		if err != nil {
+		if err := errors.Join(os.Remove(name), snapshotfile.RemoveRecords(name)); err != nil {
 			return fmt.Errorf("remove an old snapshot: %w", err)
 		}
 	}

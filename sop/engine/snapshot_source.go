@@ -69,7 +69,7 @@ func snapshotFromBackend(ctx context.Context, s *observe.Observer, a plan.BringS
 		saved.Survivor = true
 		saved.Behind = step.HasNewerSurvivor(v, a.Host)
 	}
-	return recordSnapshot(s, saved, a.To, true)
+	return recordSnapshot(s, saved, true)
 }
 
 // pickSnapshotSource picks the voter that provides a snapshot. A voter that is partitioned, or whose disk

@@ -72,6 +72,9 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 			a.Snapshot = &saved
 		}
 	}
+	if saved := s.run.SavedBackup.Load(); saved != nil {
+		a.Snapshot = saved
+	}
 	a.Room = s.snapshotSpace()
 	a.Binary, a.Utility = s.localBinaries(ctx, v.Wanted)
 	a.CanRestoreLocally = s.Etcdutl != nil

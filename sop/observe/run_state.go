@@ -33,6 +33,8 @@ type RunState struct {
 	// Inventory is the inventory that the running plan was made from, with the run's own edits. While it is
 	// set, observations do not read the inventory's files.
 	Inventory atomic.Pointer[view.ParsedInventory]
+	// SavedBackup is what the run has added to a directory of backups. Another run may have deleted it since.
+	SavedBackup atomic.Pointer[view.Saved]
 	// Building is held while a member's data is built on the admin host.
 	Building sync.Mutex
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -53,6 +54,9 @@ type Site struct {
 	// Etcdutl runs etcdutl with these arguments on the admin host, to restore the data for
 	// hosts that have none. Package lab/etcdutl provides it. If it is nil, every host needs one.
 	Etcdutl func(args []string) error
+
+	// Throwaway restores a snapshot on the admin host, to prove it. Package lab/throwaway provides it.
+	Throwaway snapshotfile.Throwaway
 
 	// Free returns the free space for a path on the admin host; nil to skip that check.
 	Free func(path string) int64

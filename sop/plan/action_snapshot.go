@@ -16,6 +16,11 @@ type SaveSnapshot struct {
 	Not  []string // hosts that must not be the source
 	Only bool     // From is the only allowed source
 
+	Prove bool // restore it into a throwaway member afterwards
+	// InSeries is set if To is a new name in a directory of backups. Keep is how many stay there; 0 keeps all.
+	InSeries bool
+	Keep     int
+
 	chosen bool // the user has named From
 }
 

@@ -3,6 +3,7 @@ package procedure
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
@@ -29,11 +30,24 @@ type Snapshot struct {
 	// From names the one copy to save: HOST for the member on a host, running or stopped, or
 	// HOST:PATH for a database file there.
 	From string
+	// InSeries is set if File is a new name in a directory of backups. Keep is how many stay there; 0 keeps all.
+	InSeries bool
+	Keep     int
+	Prove    bool // restore the snapshot into a throwaway member
 }
 
 // String implements Procedure.
 func (p Snapshot) String() string {
 	s := "snapshot " + p.File
+	if p.InSeries {
+		s = "snapshot " + filepath.Dir(p.File) + "/"
+	}
+	if p.Keep > 0 {
+		s += fmt.Sprintf(" -keep=%d", p.Keep)
+	}
+	if p.Prove {
+		s += " -prove"
+	}
 	if p.Survivors {
 		s += " -survivors"
 	}
@@ -57,7 +71,8 @@ func (p Snapshot) Asks(s *view.Scope) {
 
 // saved holds when the file was saved after the run began.
 func (p Snapshot) saved(v view.View) error {
-	if s := v.Admin.Snapshot; s == nil || s.Path != p.File || s.Taken.Before(p.Since) {
+	s := v.Admin.Snapshot
+	if s == nil || s.Path != p.File || (!p.InSeries && s.Taken.Before(p.Since)) {
 		return errors.New(p.File + " has not been saved yet")
 	}
 	return nil
@@ -95,7 +110,7 @@ func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 			Hint:      statusHint(),
 		}
 	}
-	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}
+	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from), Prove: p.Prove, InSeries: p.InSeries, Keep: p.Keep}
 	return p.plan(v, save, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()), nil
 }
 
@@ -106,14 +121,24 @@ func (p Snapshot) plan(v view.View, act plan.SaveSnapshot, needs ...plan.Safegua
 		ReadOnly: true,
 		Stages:   []plan.Stage{stage("save the snapshot", p.saveAndVerify(act))},
 	}
+	if p.InSeries {
+		pl.Stamp = filepath.Base(p.File) // each run has another
+	}
 	plan.Warn(&pl, v, v2KeyWarnings(v)...)
 	return step.UnlessDone(pl, v)
 }
 
 func (p Snapshot) saveAndVerify(save plan.SaveSnapshot) plan.Step {
+	title := "save and verify"
+	if p.Prove {
+		title = "save, verify and prove"
+	}
+	if p.Keep > 0 {
+		title += fmt.Sprintf(", then delete all but the newest %d", p.Keep)
+	}
 	return plan.Step{
 		ID:           plan.StepSnapshot,
-		Title:        "save and verify",
+		Title:        title,
 		Act:          save,
 		Until:        p.saved,
 		Patience:     plan.Saving,

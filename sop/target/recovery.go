@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"errors"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -12,18 +13,23 @@ func recoveryTargets() []Target {
 	return []Target{{
 		Name: "snapshot", Summary: "saves a backup of the key space to a file and verifies it",
 		About: "It reads from an up-to-date follower, checks the SHA-256 sum and every page, and writes a record beside the file.",
-		Args:  []Arg{{"FILE", "file to write; it must not exist"}},
+		Args:  []Arg{{"FILE", "file to write, which must not exist; or DIR/, a directory in which the file gets a new name"}},
 		Flags: procedureFlags(
 			boolean("survivors").about("without a quorum: copy the data of the most advanced member").
 				more("This reads data directories as root, even with `-plan`"),
 			text("from").about("save the data on one host. HOST saves its member's data, whether it runs or not. "+
 				"HOST:PATH saves one database file").addedIn(3),
+			positive("keep").about("with DIR/: afterwards, delete all but this many of the cluster's backups there").addedIn(10),
+			boolean("prove").about("restore the file into a throwaway member on this host, and compare it with its source").
+				more("If FILE exists, it is only proven, and no cluster is contacted").addedIn(10),
 		),
 		Examples: []string{
 			"etcdrill snapshot backup.db",
+			"etcdrill snapshot backups/ -keep=168 -prove",
 			"etcdrill snapshot rescued.db -survivors # the quorum is lost",
 		},
 		See:    "tasks/backup-restore.md",
+		Check:  checkSnapshotFlags,
 		Access: snapshotAccess,
 		Build:  buildSnapshot,
 	}, {
@@ -32,7 +38,7 @@ func recoveryTargets() []Target {
 		About: "The old members are stopped, and their data is set aside. A copy of `member/snap/db` has no " +
 			"checksum, so it needs `-waive=snapshot-checksum`.",
 		Args: []Arg{{"FILE", "a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either " +
-			"may be compressed with gzip"}},
+			"may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved"}},
 		Flags:    append(procedureFlags(boolean("again").about("restore a snapshot that was restored here before")), confirm()),
 		Examples: []string{"etcdrill restore backup.db -plan", "etcdrill restore backup.db"},
 		See:      "tasks/backup-restore.md",
@@ -86,8 +92,15 @@ func snapshotAccess(given Flags) Access {
 	return ReadsHosts
 }
 
+func checkSnapshotFlags(given Flags) error {
+	if snapshotAccess(given) == ReadsData && (given.Has("keep") || given.Bool("prove")) {
+		return errors.New("-survivors and -from cannot be combined with -keep or -prove; prove the file with a second command")
+	}
+	return nil
+}
+
 func buildSnapshot(_ context.Context, b Builder) (plan.Procedure, error) {
-	p := procedure.Snapshot{File: b.arg(0), Survivors: b.Bool("survivors"), From: b.Text("from")}
+	p := procedure.Snapshot{File: b.arg(0), Survivors: b.Bool("survivors"), From: b.Text("from"), Keep: b.Int("keep"), Prove: b.Bool("prove")}
 	p.Since = b.since(p) // an interrupted run may have completed the file
 	return p, nil
 }

@@ -141,6 +141,18 @@ type Program struct {
 	Modified time.Time
 }
 
+// A Series is the place of a backup among those of its cluster in one directory.
+type Series struct {
+	File   string `json:"file"`   // the name that etcdrill gave it
+	Number int    `json:"number"` // rises with each backup
+	// Generation rises if a backup does not continue the history of the one before it.
+	Generation int    `json:"generation"`
+	LastWrite  uint32 `json:"last_write"` // checksum of the writes at its revision
+}
+
+// StoreRevision is the revision of a member that has the snapshot's data. A compaction may have removed the last write.
+func (s Saved) StoreRevision() int64 { return max(s.Revision, s.Compacted, 1) }
+
 // Saved describes a verified snapshot.
 type Saved struct {
 	Path      string    `json:"path"`
@@ -158,6 +170,11 @@ type Saved struct {
 	Storage   string    `json:"storage_version,omitempty"` // of the backend; empty before 3.6
 	Auth      bool      `json:"auth,omitempty"`            // authentication is enabled in the snapshot
 	Index     uint64    `json:"raft_index,omitempty"`      // of the last applied entry
+	Compacted int64     `json:"compact_revision,omitempty"`
+	// SourceHash is the source member's hash of the keys at the snapshot's revision; nil if it was not asked.
+	SourceHash *uint32 `json:"source_hash,omitempty"`
+	// Series is set for a backup that etcdrill has named, in a directory of backups.
+	Series *Series `json:"series,omitempty"`
 	// Survivor is set if it comes from the most advanced member after the quorum was lost.
 	Survivor bool `json:"survivor,omitempty"`
 	// Behind is set if another survivor had a longer log, but was damaged or waived.

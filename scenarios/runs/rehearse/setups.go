@@ -2,8 +2,10 @@ package rehearse
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
@@ -103,7 +105,11 @@ func (rh *rehearsal) withUsers([]string, *execute.Executor, *execute.Invocation)
 // withFileInLab keeps a rehearsal from writing the real file: the lab's admin host has this machine's files.
 func (rh *rehearsal) withFileInLab(call []string, _ *execute.Executor, main *execute.Invocation) []execute.Step {
 	if len(call) > 1 {
-		main.Args = append([]string{call[0], "DIR/" + filepath.Base(call[1])}, call[2:]...)
+		inLab := "DIR/" + filepath.Base(call[1])
+		if info, err := os.Stat(call[1]); strings.HasSuffix(call[1], "/") || (err == nil && info.IsDir()) {
+			inLab = "DIR/backups/"
+		}
+		main.Args = append([]string{call[0], inLab}, call[2:]...)
 	}
 	return nil
 }

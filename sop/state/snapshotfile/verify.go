@@ -52,7 +52,7 @@ func DescribeSnapshot(f io.ReaderAt, sum *datadir.TrailerCheck, strict bool) (vi
 		return view.Saved{}, err
 	}
 	saved := view.Saved{Bytes: sums.Bytes, SHA256: sums.Backend, FileSHA: sums.File, Revision: b.Revision, Index: b.Index, Keys: b.Keys,
-		Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth, Leaders: b.Leaders}
+		Compacted: b.Compacted, Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth, Leaders: b.Leaders}
 	return view.WithSnapshotUsers(view.WithPatroniKeys(saved, b.Patroni), b.Users), nil
 }
 
@@ -118,6 +118,7 @@ func ReadSnapshot(path string) (view.Saved, error) {
 	}
 	saved.Taken, saved.From, saved.ClusterID, saved.Version, saved.Survivor = beside.Taken, beside.From, beside.ClusterID, beside.Version, beside.Survivor
 	saved.Behind = beside.Behind
+	saved.SourceHash = beside.SourceHash
 	if beside.Survivor { // the snapshot file has only one member
 		saved.PeerURLs = beside.PeerURLs
 	}
@@ -135,6 +136,9 @@ func CheckRestorable(saved view.Saved) error {
 	}
 	return nil
 }
+
+// PartSuffix ends the name of a snapshot file until its download is complete.
+const PartSuffix = ".part"
 
 // ErrSnapshot means that a file is not a valid snapshot.
 var ErrSnapshot = datadir.ErrSnapshot

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -25,9 +26,16 @@ import (
 func ForRun(
 	ctx context.Context, s *observe.Observer, c command.Call, began time.Time, soak time.Duration, notices io.Writer,
 ) (plan.Procedure, error) {
+	inDirectory := len(c.Args) == 1 && namesDirectory(c.Args[0])
 	c, err := withAbsoluteFile(c)
 	if err != nil {
 		return nil, err
+	}
+	if inDirectory && c.Target == string(advice.TargetRestore) {
+		if c.Args[0], err = newestBackup(s, c.Args[0]); err != nil {
+			return nil, err
+		}
+		fmt.Fprintln(notices, "the newest backup is", c.Args[0])
 	}
 	p, err := Build(ctx, c, Inputs{
 		Began:   began,
@@ -39,6 +47,9 @@ func ForRun(
 	})
 	switch p := p.(type) {
 	case procedure.Snapshot:
+		if inDirectory {
+			return nextInDirectory(s, p, began)
+		}
 		return checkDestination(p)
 	case procedure.Restore:
 		return readSnapshot(ctx, s, p), nil
@@ -68,6 +79,9 @@ func historyFor(s *observe.Observer, name string) journal.History {
 
 // checkDestination requires the snapshot's directory, and notes whether the file exists.
 func checkDestination(p procedure.Snapshot) (plan.Procedure, error) {
+	if p.Keep > 0 {
+		return nil, fmt.Errorf("%w: -keep needs a directory, such as backups/", plan.ErrUsage)
+	}
 	dir := filepath.Dir(p.File)
 	isCreatedByRun := filepath.Base(dir) == ".etcdrill" || strings.Contains(dir, "/.etcdrill/")
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && !isCreatedByRun {

@@ -1,0 +1,88 @@
+package backupdir
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// NextInSeries returns the place of a new snapshot among its cluster's backups. content is the snapshot.
+func (d *Locked) NextInSeries(saved view.Saved, content io.ReaderAt) (*view.Series, error) {
+	records, err := readRecords(d.path)
+	if err != nil {
+		return nil, err
+	}
+	records = slices.DeleteFunc(records, func(r view.Saved) bool { return r.ClusterID != saved.ClusterID })
+	var previous view.Saved
+	if len(records) > 0 {
+		previous = records[len(records)-1]
+	}
+	sums, err := datadir.RevisionSums(content, saved.Bytes, saved.Revision, previous.Revision)
+	if err != nil {
+		return nil, fmt.Errorf("compare the snapshot with the previous backup: %w", err)
+	}
+	next := &view.Series{File: filepath.Base(saved.Path), Number: 1, Generation: 1, LastWrite: sums[saved.Revision]}
+	if previous.Series == nil {
+		return next, nil
+	}
+	next.Number = previous.Series.Number + 1
+	next.Generation = previous.Series.Generation
+	if !continues(saved, previous, sums) {
+		next.Generation++
+	}
+	return next, nil
+}
+
+// continues reports whether a snapshot has the history of an earlier one. A cluster that is installed again
+// with the same token has the same ID, and its revision soon passes that of a small cluster.
+func continues(saved, previous view.Saved, sums map[int64]uint32) bool {
+	if saved.Index < previous.Index || saved.StoreRevision() < previous.StoreRevision() {
+		return false
+	}
+	isCompacted := previous.Revision <= saved.Compacted
+	return isCompacted || sums[previous.Revision] == previous.Series.LastWrite
+}
+
+// Replaces reports whether a backup is a later state of another's data, and has not lost most of its keys.
+func (b Backup) Replaces(older Backup) bool {
+	isLater := b.ClusterID == older.ClusterID && b.Series.Generation == older.Series.Generation && b.Series.Number > older.Series.Number
+	return isLater && !b.HasFailedProof && 2*b.Keys >= older.Keys
+}
+
+// Expired returns the backups that at least keep others replace. The newest proven one is never among them.
+func Expired(backups []Backup, keep int) (expired []Backup) {
+	if keep < 1 {
+		return nil
+	}
+	for i, b := range backups {
+		replacements, hasProvenOne := 0, false
+		for _, later := range backups[i+1:] {
+			if later.Replaces(b) {
+				replacements++
+				hasProvenOne = hasProvenOne || later.IsProven
+			}
+		}
+		if replacements >= keep && (hasProvenOne || !b.IsProven) {
+			expired = append(expired, b)
+		}
+	}
+	return expired
+}
+
+// Unreplaced returns the backups with data that the last one has lost.
+func Unreplaced(backups []Backup) (kept []Backup) {
+	if len(backups) == 0 {
+		return nil
+	}
+	last := backups[len(backups)-1]
+	for _, b := range backups[:len(backups)-1] {
+		if b.Keys > 0 && !b.HasFailedProof && !last.Replaces(b) {
+			kept = append(kept, b)
+		}
+	}
+	return kept
+}
