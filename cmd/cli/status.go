@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,9 +16,12 @@ import (
 )
 
 func (p Program) status(ctx context.Context, c command.Call) error {
+	if c.Has("metrics") && (c.Text("metrics") == "" || c.Bool("rehearse")) {
+		return exitf(output.ExitUsage, "status: -metrics needs a file name, and cannot be combined with -rehearse")
+	}
 	s, err := p.open(ctx, c, access{readOnly: true, root: c.Bool("sudo") || c.Bool("rehearse")})
 	if err != nil {
-		return failed(err)
+		return p.failCheck(c, err)
 	}
 	defer s.close()
 	if c.Bool("rehearse") {
@@ -25,9 +29,13 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 	}
 	v, err := diagnose.Examine(ctx, s.site.Observer())
 	if err != nil {
-		return failed(err)
+		return p.failCheck(c, err)
 	}
 	report := report.ReportFor(v, s.caller())
+	var unwritten error
+	if c.Has("metrics") {
+		unwritten = s.writeMetrics(c.Text("metrics"), report, v)
+	}
 	if c.Bool("json") {
 		report.Diagnoses = append(report.Diagnoses, s.laterDiagnoses(v)...)
 		s.printHeader(v)
@@ -35,7 +43,7 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 	} else {
 		_, err = fmt.Fprint(s.Stdout, report.Format(s.place(), c.Bool("verbose")))
 	}
-	if err != nil || !c.Bool("check") || !report.NeedsAction() {
+	if err = errors.Join(err, unwritten); err != nil || !c.Bool("check") || !report.NeedsAction() {
 		return failed(err)
 	}
 	var ids []string
@@ -45,6 +53,16 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 		}
 	}
 	return exitf(output.ExitFailed, "the cluster needs action: %s", strings.Join(slices.Compact(ids), ", "))
+}
+
+// failCheck ends a status that has no report.
+func (p Program) failCheck(c command.Call, why error) error {
+	if c.Has("metrics") {
+		if err := writeFailedCheck(c.Text("metrics")); err != nil {
+			fmt.Fprintln(p.Stderr, "Error:", err)
+		}
+	}
+	return failed(why)
 }
 
 // caller describes how this call reached the cluster, so that advice does the same.

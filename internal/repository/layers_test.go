@@ -31,7 +31,7 @@ var layers = map[string]map[string][]string{
 		"statedir": {"health", "journal", "backupdir"},
 		"observe":  {"statedir"}, "engine": {"procedure", "observe"}, "procedure": {"step", "journal", "snapshotfile"},
 		"target": {"procedure"}, "builder": {"observe", "target"}, "predict": {"builder", "engine"}, "remedy": {"predict"},
-		"diagnose": {"remedy"}, "report": {"diagnose"}, "describe": {"report"}, "output": {"describe"},
+		"diagnose": {"remedy"}, "report": {"diagnose"}, "metrics": {"report"}, "describe": {"report"}, "output": {"describe"},
 		"fake": {"output"}, "simulation": {"fake"}, "viewtest": {"view"},
 	},
 	"scenarios": {

@@ -42,11 +42,13 @@ func inspectTargets() []Target {
 			boolean("rehearse").about("run the whole remedy on a twin of the cluster in a lab, and report what is " +
 				"kept and lost; implies -sudo").addedIn(3),
 			boolean("verbose").about("also list each file that only root can read, and keep raw gRPC errors").addedIn(4),
+			text("metrics").about("also write the result to this file, in Prometheus's text format").addedIn(10),
 			rehearsalLab(),
 		},
 		Examples: []string{
 			"etcdrill status",
 			"etcdrill status -check -json # for monitoring",
+			"etcdrill status -sudo -metrics=etcdrill.prom # for node_exporter",
 			"etcdrill status -sudo # to find out why a member is down",
 		},
 		See: "operating/troubleshooting.md", Site: true,
