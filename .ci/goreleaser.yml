@@ -20,6 +20,8 @@ archives:
     files:
       - { src: dist/_manual, dst: . }
       - { src: dist/completions/*, dst: completions, strip_parent: true }
+      - cmd/etcdrill/packaging/systemd/*
+      - cmd/etcdrill/packaging/monitoring/*
   # The bare programs, for a download without unpacking.
   - id: binaries
     formats: [binary]
@@ -40,6 +42,12 @@ nfpms:
       - { src: dist/completions/etcdrill.fish, dst: /usr/share/fish/vendor_completions.d/etcdrill.fish }
       - { src: dist/completions/etcdrill.zsh, dst: /usr/share/zsh/vendor-completions/_etcdrill, packager: deb }
       - { src: dist/completions/etcdrill.zsh, dst: /usr/share/zsh/site-functions/_etcdrill, packager: rpm }
+      - { src: cmd/etcdrill/packaging/systemd/etcdrill-*, dst: /usr/lib/systemd/system/ }
+      - { src: cmd/etcdrill/packaging/systemd/etcdrill.default, dst: /etc/default/etcdrill, type: config|noreplace }
+      - { src: cmd/etcdrill/packaging/monitoring/*, dst: /usr/share/etcdrill/ }
+    scripts:
+      postinstall: cmd/etcdrill/packaging/postinstall.sh
+      preremove: cmd/etcdrill/packaging/preremove.sh
     overrides:
       deb: { recommends: [openssh-client] }
       rpm: { recommends: [openssh-clients] }

@@ -30,6 +30,10 @@ jobs:
           cd "$RUNNER_TEMP"
           etcdrill version | grep -F "etcdrill $GITHUB_REF_NAME "
           sudo etcdrill rehearse
+      - name: Run the package's timers under systemd
+        run: >-
+          sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go test ./scenarios/e2e/containers -run TestTimers
+          -deb="$(realpath dist/release/etcdrill_*_amd64.deb)"
       - name: Publish
         env:
           GITHUB_TOKEN: ${{ github.token }}

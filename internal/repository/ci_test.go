@@ -115,6 +115,7 @@ func TestFewTestsWaitForAFlag(t *testing.T) {
 		"TestStory":           "the stories take a quarter of an hour; check runs them",
 		"TestKnownEtcdBugs":   "it tests old releases of etcd, and builds each; nightly runs it",
 		"TestRecordDatabases": "it writes test data, and checks nothing",
+		"TestTimers":          "it needs the package, whose build takes minutes; the release workflow runs it",
 	}
 	v := violations{}
 	for _, f := range sources(t) {

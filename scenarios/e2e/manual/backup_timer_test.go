@@ -1,9 +1,8 @@
 package manual
 
 import (
-	"fmt"
+	"crypto/sha256"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,46 +15,100 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 )
 
-// TestScheduledBackups runs the commands of the manual's backup service as systemd does: in order,
-// until one fails.
+// serviceCommand returns the command of a packaged service, for a shell in the reader's home.
+func serviceCommand(t *testing.T, service string) string {
+	unit := repository.ReadFile(t, "cmd/etcdrill/packaging/systemd/"+service+"@.service")
+	command := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/(.*)$`).FindStringSubmatch(unit)
+	require.NotNil(t, command)
+	return strings.ReplaceAll(command[1], "/var/lib/etcdrill/%i/", "")
+}
+
+// TestScheduledBackups runs the commands of the packaged services through the loss of a cluster's data.
 func TestScheduledBackups(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	labtest.NeedNamespaces(t)
-	page := repository.ReadFile(t, "docs/tasks/backup-restore.md")
-	path := regexp.MustCompile(`(?m)^Environment=(PATH=.*)$`).FindStringSubmatch(page)
-	require.NotNil(t, path, "systemd's own PATH lacks ~/go/bin, where go install puts the program")
-	commands := []string{
-		`mkdir -p go/bin && ln -sf "$(command -v etcdrill)" go/bin`,
-		strings.ReplaceAll(path[1], "/home/dba", "$HOME"),
+	testenv.NeedPrograms(t, "promtool")
+	home, shell := readersShell(t)
+	run := func(script string) (string, error) {
+		return shell("export INVENTORY=$(cat inventory) BACKUPS=backups KEEP=2 STATUS_OPTIONS=-sudo; " + script)
 	}
-	for _, m := range regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindAllStringSubmatch(page, -1) {
-		commands = append(commands, strings.NewReplacer("$$", "$", "%%", "%").Replace(m[1]))
+	must := func(script string) string {
+		t.Helper()
+		out, err := run(script)
+		require.NoError(t, err, out)
+		return strings.Join(strings.Fields(out), " ")
 	}
-	service := strings.Join(commands, " && ")
-	home, run := readersShell(t)
-	const kept = 168
-	for i := range kept + 1 {
-		for _, suffix := range []string{".db", ".db.json"} {
-			require.NoError(t, os.WriteFile(filepath.Join(home, fmt.Sprintf("etcd-2001%04d%s", i, suffix)), nil, 0o600))
-		}
-	}
-	files := func() []string {
-		names, err := filepath.Glob(filepath.Join(home, "etcd-*"))
+	backups := func() []string {
+		names, err := filepath.Glob(filepath.Join(home, "backups", "*.db"))
 		require.NoError(t, err)
 		return names
 	}
+	backUp := serviceCommand(t, "etcdrill-backup")
+	check := serviceCommand(t, "etcdrill-check") + " >/dev/null; promtool check metrics <etcdrill.prom && cat etcdrill.prom"
 
-	out, err := run("etcdrill lab:up >inventory; export INVENTORY=$(cat inventory); " + service)
-	require.ErrorAs(t, err, new(*exec.ExitError), "there is no cluster yet: %s", out)
-	require.Len(t, files(), 2*(kept+1), "a failed backup deletes nothing")
-
-	out, err = run("export INVENTORY=$(cat inventory); etcdrill createCluster; " + service)
+	out, err := shell("etcdrill lab:up >inventory")
 	require.NoError(t, err, out)
-	left := files()
-	require.Len(t, left, 2*kept)
-	require.Equal(t, "etcd-20010002.db", filepath.Base(left[0]))
-	newest, err := os.Stat(left[len(left)-2])
+	must("etcdrill createCluster && etcdrill lab:exec 'etcdctl put /greeting hello'")
+	require.Regexp(t, `last_backup_timestamp_seconds\S* 0 `, must(check))
+	require.Contains(t, must(backUp), "has the source's revision")
+	must(backUp + " & first=$!; " + backUp + " && wait $first")
+	require.Len(t, backups(), 2)
+	metrics := must(check)
+	for _, line := range []string{`spare_voters\S* 1 `, `last_proven_backup_timestamp_seconds\S* [1-9]`, `certificate_expiry\S*host="10.10.10.11"`} {
+		require.Regexp(t, line, metrics)
+	}
+
+	good := backups()
+	requireDamageFailsProof(t, good[0], shell)
+	must("etcdrill lab:exec 'etcdctl del /greeting'")
+	for range 3 {
+		require.Contains(t, must(backUp), "the cluster may have lost data")
+	}
+	require.Len(t, backups(), 4)
+	require.Subset(t, backups(), good)
+
+	must("etcdrill lab:fault wipe:10.10.10.10,wipe:10.10.10.11,wipe:10.10.10.12")
+	metrics = must(check)
+	require.Regexp(t, `etcdrill_quorum\S* 0 `, metrics)
+	require.Contains(t, metrics, `severity="critical"`)
+	restored := must(`etcdrill restore backups/ $(etcdrill restore backups/ 2>&1 | grep -o -m1 -- '-confirm=[0-9a-f]*') && ` +
+		`etcdrill lab:exec 'etcdctl get /greeting'`)
+	require.Contains(t, restored, "hello")
+	must(backUp + " && " + backUp + " && " + backUp)
+	require.Len(t, backups(), 6)
+	require.Subset(t, backups(), good)
+
+	require.Regexp(t, `check_success\S* 0`, must("INVENTORY=missing.yml; set +e; "+check))
+}
+
+// requireDamageFailsProof proves copies of a backup, without an inventory.
+func requireDamageFailsProof(t *testing.T, backup string, shell func(string) (string, error)) {
+	content, err := os.ReadFile(backup)
 	require.NoError(t, err)
-	require.NotZero(t, newest.Size())
+	record, err := os.ReadFile(backup + ".json")
+	require.NoError(t, err)
+	flipped := []byte(strings.ReplaceAll(string(content), "hello", "helln"))
+	backend := flipped[:len(flipped)-sha256.Size]
+	sum := sha256.Sum256(backend)
+	for name, c := range map[string]struct {
+		content, record []byte
+		passes          bool
+	}{
+		"whole":             {content, record, true},
+		"truncated":         {content[:len(content)/2], record, false},
+		"without its end":   {content[:len(backend)], record, false},
+		"a flipped bit":     {flipped, record, false},
+		"and a new trailer": {append(backend[:len(backend):len(backend)], sum[:]...), record, false},
+		"another hash":      {content, regexp.MustCompile(`"source_hash": \d+`).ReplaceAll(record, []byte(`"source_hash": 1`)), false},
+	} {
+		file := filepath.Join(filepath.Dir(filepath.Dir(backup)), "copy.db")
+		require.NoError(t, os.WriteFile(file, c.content, 0o600))
+		require.NoError(t, os.WriteFile(file+".json", c.record, 0o600))
+		out, err := shell("etcdrill snapshot copy.db -prove")
+		require.Equal(t, c.passes, err == nil, "%s: %s", name, out)
+		proof, err := os.ReadFile(file + ".proof")
+		require.NoError(t, err)
+		require.Equal(t, c.passes, strings.Contains(string(proof), `"passed": true`), name)
+	}
 }
