@@ -16,6 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A postgresRun is the PostgreSQL cluster of an executor, with its load and its monitor.
@@ -147,6 +149,7 @@ func (ex *Executor) checkDatabase(ctx context.Context, p *postgresRun) {
 	p.Seen, ex.Summary.Database = seen, summarizeDatabase(seen, ex.Results)
 	ex.Summary.Database.Settings = p.settings.String()
 	addHistory(ex.Summary.Database, seen)
+	p.limits.Switchovers = ex.switchoversOf(p)
 	ex.RunCheckers(ctx, check.Evidence{Stalls: ex.Meter.Stalls()}, p.limits.Checkers(seen)...)
 	ex.comparePatroniLogs(ctx, p)
 	if unwell != nil { // without %w: a timeout is the finding here, not a failure of the lab
@@ -157,6 +160,19 @@ func (ex *Executor) checkDatabase(ctx context.Context, p *postgresRun) {
 	if err != nil {
 		result.Blame(ex.Summary, result.Unknown, "%v", err)
 	}
+}
+
+// switchoversOf returns from how many hosts of a cluster a runbook has moved the primaries away.
+func (ex *Executor) switchoversOf(p *postgresRun) (n int) {
+	for _, m := range p.Database.Spec.Machines {
+		switchesOver := func(rec journal.Record) bool {
+			return rec.StepID == target.SwitchOverStep && rec.State == journal.Recorded && ex.Rig.Address(rec.Host) == m.Host()
+		}
+		if slices.ContainsFunc(ex.Results, func(r invocationResult) bool { return slices.ContainsFunc(r.Outcome.Journal, switchesOver) }) {
+			n++
+		}
+	}
+	return n
 }
 
 func (ex *Executor) readPatroniLogs(ctx context.Context, p *postgresRun) map[string]string {

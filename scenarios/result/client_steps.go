@@ -1,6 +1,9 @@
 package result
 
-import "github.com/etcdrill/etcdrill/sop/plan"
+import (
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
+)
 
 // A clientStep is a kind of step that acts on Patroni or vip-manager.
 type clientStep struct {
@@ -27,6 +30,8 @@ func ClientStepOf(id plan.StepID) (step clientStep, ok bool) {
 		return clientStep{"patroni", false, "the recovery of PostgreSQL"}, true
 	case plan.StepPausePatroni, plan.StepRecordPatroniStop, plan.StepStopPatroni, plan.StepRecordPatroniStart, plan.StepRestartPatroni:
 		return clientStep{"patroni", false, "Patroni's pause"}, true
+	case target.SwitchOverStep:
+		return clientStep{"patroni", false, "the switchover"}, true
 	case plan.StepTagPatroni, plan.StepUntagPatroni:
 		return clientStep{"patroni", false, "the fence of a replica"}, true
 	case plan.StepRestartVIPManager, plan.StepWaitVIP, plan.StepRollBackVIPManager, plan.StepRestartAfterRollback, plan.StepCheckVIP:

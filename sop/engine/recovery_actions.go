@@ -125,7 +125,7 @@ func startPostgres(ctx context.Context, s *observe.Observer, a plan.StartPostgre
 		}
 	}
 	url := view.InstanceURL(v, v.HostOrZero(a.Host), instance.Config, "restart")
-	err = probe.Post(ctx, h, url, instance.Config.REST.Credentials)
+	err = probe.Post(ctx, h, url, "", instance.Config.REST.Credentials)
 	if errors.Is(err, probe.ErrUnavailable) && strings.Contains(err.Error(), "already in progress") {
 		return "", fmt.Errorf("%w: %w", plan.ErrPatroniBusy, err)
 	}

@@ -122,11 +122,9 @@ func NoPrimaryOn(host string) Check {
 	}
 }
 
-func checkNoPrimary(v view.View, host string) error {
-	return checkInstances(v, host, func(s activity.State) bool {
-		return s.Writes == activity.AcceptsNoWrites && !s.Leads()
-	})
-}
+func checkNoPrimary(v view.View, host string) error { return checkInstances(v, host, isNoPrimary) }
+
+func isNoPrimary(s activity.State) bool { return s.Writes == activity.AcceptsNoWrites && !s.Leads() }
 
 // PostgresServesOn is the check postgres-serves: each PostgreSQL instance on the host is a primary or a replica,
 // and accepts connections. It holds on a host without one, and can be waived. Wait for it after a reboot.

@@ -59,6 +59,7 @@ func (e *execution) ReadForTwin(ctx context.Context) (target.TwinData, error) {
 		data.Limits = append(data.Limits, "the progress of the unfinished run: the twin begins at the first step")
 	}
 	data.Hosts = e.furtherHosts(ctx)
+	e.addVariables(&data.Answers)
 	if !e.first.Linear {
 		return data, nil
 	}

@@ -14,6 +14,9 @@ type Runbook struct {
 	Mistake error
 }
 
+// SwitchOverStep is the ID of the step that moves the PostgreSQL primaries away from a host.
+const SwitchOverStep = "switch-over"
+
 // The values of -resume.
 const (
 	ResumeContinue   = "continue"

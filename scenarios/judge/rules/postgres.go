@@ -27,6 +27,7 @@ const (
 // stay, and sets no limit for a pause.
 type PostgresLimits struct {
 	Failovers, Demotions int
+	Switchovers          int // how many more failovers there may be, because the run has asked for them
 	MaxGap               time.Duration
 	NoRestart            bool // of any instance
 }
@@ -36,19 +37,19 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 	named := func(name string, err error) check.Checker {
 		return check.Checker{Name: name, Check: func(context.Context, check.Evidence) error { return err }}
 	}
-	count := func(want int, failover bool) error {
+	count := func(want, optional int, failover bool) error {
 		var found []string
 		for _, c := range e.Changes() {
 			if c.Failover() == failover {
 				found = append(found, PrimaryChangeText(c))
 			}
 		}
-		if len(found) == want {
+		if len(found) >= want && len(found) <= want+optional {
 			return nil
 		}
 		return fmt.Errorf("%w: %s", check.ErrViolation, strings.Join(append([]string{fmt.Sprintf("expected %d, found %d", want, len(found))}, found...), "; "))
 	}
-	all := []check.Checker{e.OnePrimary(), named(FailoversCheck, count(l.Failovers, true)), named(DemotionsCheck, count(l.Demotions, false))}
+	all := []check.Checker{e.OnePrimary(), named(FailoversCheck, count(l.Failovers, l.Switchovers, true)), named(DemotionsCheck, count(l.Demotions, 0, false))}
 	for _, c := range e.Checkers() {
 		if c.Name != SamePrimaryCheck { // failovers and demotions take its place
 			all = append(all, c)

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // A planComparison compares the changes of production's plan with those of the twin's. Hosts have
@@ -40,14 +41,14 @@ func (c planComparison) compare(production, twin plan.PlanRecord) (d planDiffere
 		switch {
 		case result.BacksUpFile(s.ID):
 			backups = append(backups, changesOf(s, strings.Clone)...)
-		case needsPatroni, stopsByChance(s, h), c.onlyLabHasClient(s, h), c.hasDirectory(production, s):
+		case needsPatroni, followsPrimary(s), stopsByChance(s, h), c.onlyLabHasClient(s, h), c.hasDirectory(production, s):
 		default:
 			planned = append(planned, changesOf(s, strings.Clone)...)
 		}
 	}
 	for _, s := range openSteps(production) {
 		switch {
-		case stopsByChance(s, c.host(c.inLab(s.Host))):
+		case stopsByChance(s, c.host(c.inLab(s.Host))), followsPrimary(s) && c.canRun(s):
 		case result.BacksUpFile(s.ID):
 			if len(changesWithout(changesOf(s, c.inLab), backups)) > 0 {
 				d.backupsLeftOut = append(d.backupsLeftOut, s)
@@ -120,6 +121,10 @@ func (c planComparison) onlyLabHasClient(s plan.StepRecord, h capture.Host) bool
 		return client.Kind == step.Client && (client.Runs || step.EditsFile)
 	})
 }
+
+// followsPrimary reports whether a step is needed only where a primary runs. The lab starts its primary on the host
+// that the inventory names, and production's may have moved.
+func followsPrimary(s plan.StepRecord) bool { return s.ID == target.SwitchOverStep }
 
 // stopsByChance reports whether a step stops a member that keeps crashing. That is needed only if
 // the member happens to run.

@@ -10,10 +10,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Post sends a POST without a body from the host, and waits for the response. The server's certificate is not
+// Post sends a POST from the host, and waits for the response. The server's certificate is not
 // verified. The error wraps errors.ErrUnsupported if the host has no curl, and host.ErrUnknown if the connection
 // to the host was lost.
-func (m *Machine) Post(ctx context.Context, url string, c host.HTTPCredentials) (host.Reply, error) {
+func (m *Machine) Post(ctx context.Context, url, body string, c host.HTTPCredentials) (host.Reply, error) {
 	const statusNoCurl = 127
 	if m.link.client.config.ReadOnly {
 		return host.Reply{}, fmt.Errorf("POST %s on %s: %w", url, m.Name(), errReadOnly)
@@ -22,7 +22,11 @@ func (m *Machine) Post(ctx context.Context, url string, c host.HTTPCredentials) 
 	if err != nil {
 		return host.Reply{}, err
 	}
-	r, err := m.runAfterNote(ctx, s, quoteAll("post", url, curlConfig(c), c.Cert, cmp.Or(c.Key, c.Cert)))
+	config := curlConfig(c)
+	if body != "" {
+		config += curlOption("data", body) // it is JSON, so it does not begin with @
+	}
+	r, err := m.runAfterNote(ctx, s, quoteAll("post", url, config, c.Cert, cmp.Or(c.Key, c.Cert)))
 	m.link.release(s)
 	switch {
 	case err != nil:
@@ -49,9 +53,8 @@ func keyPassword(c host.HTTPCredentials) string {
 
 // curlConfig returns the options that curl reads from its standard input, where other users cannot see them.
 func curlConfig(c host.HTTPCredentials) (config string) {
-	curlValue := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`, "\x00", "")
 	curlCertPath := strings.NewReplacer(`\`, `\\`, `:`, `\:`) // a colon would begin a password
-	add := func(option, value string) { config += option + ` = "` + curlValue.Replace(value) + "\"\n" }
+	add := func(option, value string) { config += curlOption(option, value) }
 	if c.Cert != "" {
 		add("cert", curlCertPath.Replace(c.Cert))
 		add("key", cmp.Or(c.Key, c.Cert))
@@ -61,4 +64,9 @@ func curlConfig(c host.HTTPCredentials) (config string) {
 		add("user", c.User+":"+c.Password)
 	}
 	return config
+}
+
+func curlOption(name, value string) string {
+	escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`, "\x00", "").Replace(value)
+	return name + ` = "` + escaped + "\"\n"
 }

@@ -61,13 +61,13 @@ func TestRequestsWithAClientCertificate(t *testing.T) {
 	checkReads()
 	withLogin := locked
 	withLogin.User, withLogin.Password = "admin", secret
-	reply, err := m.Post(t.Context(), server.URL, withLogin)
+	reply, err := m.Post(t.Context(), server.URL, "", withLogin)
 	require.NoError(t, err)
 	require.Equal(t, host.Reply{Status: 200, Body: []byte("POST admin " + secret)}, reply)
 
 	r.shell("rm /usr/bin/curl")
 	checkReads()
-	_, err = m.Post(t.Context(), server.URL, withLogin)
+	_, err = m.Post(t.Context(), server.URL, "", withLogin)
 	require.ErrorIs(t, err, errors.ErrUnsupported)
 
 	calls, err := os.ReadFile(r.root + "/tmp/calls")

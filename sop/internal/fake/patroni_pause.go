@@ -197,15 +197,15 @@ func (g *Rig) CutPower(pg *Postgres) {
 	pg.Leader = ""
 }
 
-// Post implements probe.Poster for Patroni's /restart.
-func (h *Host) Post(ctx context.Context, url string, c host.HTTPCredentials) (host.Reply, error) {
+// Post implements probe.Poster for Patroni's /restart and /switchover.
+func (h *Host) Post(ctx context.Context, url, body string, c host.HTTPCredentials) (host.Reply, error) {
 	if err := h.enter(ctx); err != nil {
 		return host.Reply{}, err
 	}
 	defer h.m.W.Mu.Unlock()
 	p := h.m.Patroni
 	switch {
-	case p == nil || !p.On || p.starting || path.Base(url) != "restart":
+	case p == nil || !p.On || p.starting:
 		return host.Reply{Problem: "connection refused"}, nil
 	case p.rejection(url, c) != "":
 		return host.Reply{Problem: p.rejection(url, c)}, nil
@@ -213,6 +213,10 @@ func (h *Host) Post(ctx context.Context, url string, c host.HTTPCredentials) (ho
 		return host.Reply{Status: 403, Body: []byte("Access is denied")}, nil
 	case c.Password != "Patroni.API":
 		return host.Reply{Status: 401}, nil
+	case path.Base(url) == "switchover":
+		return h.m.switchOver(body), nil
+	case path.Base(url) != "restart":
+		return host.Reply{Status: 404}, nil
 	case !p.Down:
 		return host.Reply{}, errors.New("the fake's own rule: a running PostgreSQL was restarted")
 	case p.Broken:

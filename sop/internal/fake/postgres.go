@@ -43,6 +43,9 @@ type Postgres struct {
 	// Races is set if its Patronis are locked out without a login or by an expired certificate, and elect a
 	// leader whenever there is none.
 	Races bool
+	// ListsSenders is set if its primary reports the replicas that stream from it.
+	ListsSenders bool
+	Switchovers  int // how many there have been
 	// Machines are its hosts, by name.
 	Machines []*Machine
 	systemID uint64
@@ -451,6 +454,9 @@ func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 			"database_system_identifier": fmt.Sprint(p.Pg.systemID),
 			"xlog":                       map[string]any{"received_location": walEnd - p.Lacks, "replayed_location": 4000},
 			"patroni":                    map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
+		}
+		if p.Pg.ListsSenders && p.Pg.Leader == m.Name {
+			page.(map[string]any)["replication"] = p.Pg.senders()
 		}
 		if p.HasNoFailover() {
 			page.(map[string]any)["tags"] = map[string]bool{"nofailover": true}

@@ -18,24 +18,27 @@ import (
 // ErrUnavailable means that a service has accepted a POST, and could not carry it out.
 var ErrUnavailable = errors.New("status 503")
 
+// ErrPrecondition means that a service has rejected a POST because of its present state.
+var ErrPrecondition = errors.New("status 412")
+
 // A Poster is a host that sends a POST itself, so that the private key stays there. It returns
 // errors.ErrUnsupported if it lacks the program for that.
 type Poster interface {
-	Post(ctx context.Context, url string, c host.HTTPCredentials) (host.Reply, error)
+	Post(ctx context.Context, url, body string, c host.HTTPCredentials) (host.Reply, error)
 }
 
 // longestReason is how much of a response's body an error quotes.
 const longestReason = 200
 
-// Post sends a POST without a body from a host. The URL is that of a service on the host itself, so its
+// Post sends a POST from a host. Its body may be empty. The URL is that of a service on the host itself, so its
 // certificate is not verified.
-func Post(ctx context.Context, h host.Host, url string, c host.HTTPCredentials) error {
+func Post(ctx context.Context, h host.Host, url, body string, c host.HTTPCredentials) error {
 	reply, err := host.Reply{}, errors.ErrUnsupported
 	if poster, canPost := h.(Poster); canPost {
-		reply, err = poster.Post(ctx, url, c)
+		reply, err = poster.Post(ctx, url, body, c)
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		reply, err = forwardPost(ctx, h, url, c)
+		reply, err = forwardPost(ctx, h, url, body, c)
 	}
 	reason := strings.TrimSpace(string(reply.Body[:min(len(reply.Body), longestReason)]))
 	switch {
@@ -47,12 +50,14 @@ func Post(ctx context.Context, h host.Host, url string, c host.HTTPCredentials) 
 		return nil
 	case reply.Status == http.StatusServiceUnavailable:
 		return fmt.Errorf("POST %s: %w: %s", url, ErrUnavailable, reason)
+	case reply.Status == http.StatusPreconditionFailed:
+		return fmt.Errorf("POST %s: %w: %s", url, ErrPrecondition, reason)
 	}
 	return fmt.Errorf("POST %s: status %d: %s", url, reply.Status, reason)
 }
 
 // forwardPost makes the request in this process, over a connection that the host opens.
-func forwardPost(ctx context.Context, h host.Host, url string, c host.HTTPCredentials) (host.Reply, error) {
+func forwardPost(ctx context.Context, h host.Host, url, body string, c host.HTTPCredentials) (host.Reply, error) {
 	from, forwards := h.(Forwarder)
 	if !forwards {
 		return host.Reply{}, fmt.Errorf("%s cannot forward a connection", h.Name())
@@ -65,7 +70,7 @@ func forwardPost(ctx context.Context, h host.Host, url string, c host.HTTPCreden
 		}
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
 		return host.Reply{}, err
 	}
@@ -84,8 +89,8 @@ func forwardPost(ctx context.Context, h host.Host, url string, c host.HTTPCreden
 		return host.Reply{}, err
 	}
 	defer response.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(response.Body, longestReason)) // the status matters more
-	return host.Reply{Status: response.StatusCode, Body: body}, nil
+	reason, _ := io.ReadAll(io.LimitReader(response.Body, longestReason)) // the status matters more
+	return host.Reply{Status: response.StatusCode, Body: reason}, nil
 }
 
 func readKeyPair(ctx context.Context, h host.Host, c host.HTTPCredentials) (tls.Certificate, error) {

@@ -22,7 +22,7 @@ type hostWithoutCurl struct {
 	files map[string]host.File
 }
 
-func (h hostWithoutCurl) Post(context.Context, string, host.HTTPCredentials) (host.Reply, error) {
+func (h hostWithoutCurl) Post(context.Context, string, string, host.HTTPCredentials) (host.Reply, error) {
 	return host.Reply{}, errors.ErrUnsupported
 }
 
@@ -51,7 +51,7 @@ func TestPostIsForwardedIfTheHostHasNoCurl(t *testing.T) {
 	pair = append(pair, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	h := hostWithoutCurl{files: map[string]host.File{"/ctl.pem": {Exists: true, Content: pair}}}
 	post := func(page, cert, password string) error {
-		return Post(t.Context(), h, server.URL+page, host.HTTPCredentials{Cert: cert, User: "admin", Password: password})
+		return Post(t.Context(), h, server.URL+page, "", host.HTTPCredentials{Cert: cert, User: "admin", Password: password})
 	}
 
 	require.NoError(t, post("/restart", "/ctl.pem", "right"))
