@@ -59,6 +59,7 @@ jobs:
           - ./scenarios/e2e/labs -run TestLayoutsHaveWhatTheManualSays -every-host # the table of layouts, in both labs
           - ./scenarios/e2e/containers -run TestReadOnlyCommands -every-pair # dry runs, on each mix of versions
           - ./cmd/targets -run TestKillCustom -both-sweeps # the tutorial's runbooks, killed at each step
+          - ./cmd/targets -run 'EverySite|UnderPatroni' -every-site # the same, rehearsed on each layout and under Patroni
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop/{internal/step,engine,procedure,status/diagnose} -exhaustive # every kill point, on fakes
           - ./sop/internal/fake/simulation -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes

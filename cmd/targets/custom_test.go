@@ -130,6 +130,8 @@ func TestCustomTarget(t *testing.T) {
 		{"mage etcd:scenario:list -match=scenarios/offboard-refused.yml", 0, "offboardPg pg-shop"},
 		{"mage etcdrill help", 0, `Your own procedures +drain`},
 		{"mage etcdrill startMember 10.10.10.11", 0, "the goal is reached"},
+		{"export ETCDCTL_PASSWORD=example; mage etcdrill enableAuth", 0, "enableAuth: done"},
+		{"mage grow -rehearse", 0, `(?s)10\.10\.10\.13 was added.*\npass`},
 		{"mage crash", 1, `(?s)crash panicked in Until of step wait: a bug.*mistakes\.go:\d+`},
 		{"mage crash -json 2>/dev/null", 1, `"state":"failed".*crash panicked in Until of step wait: a bug.*\n$`},
 	} {

@@ -114,6 +114,7 @@ func TestFewTestsWaitForAFlag(t *testing.T) {
 	excused := exceptions{
 		"TestStory":           "the stories take a quarter of an hour; check runs them",
 		"TestKnownEtcdBugs":   "it tests old releases of etcd, and builds each; nightly runs it",
+		"newSiteWalkthrough":  "its tests rehearse thirty times, and reboot a site under Patroni; nightly runs them",
 		"TestRecordDatabases": "it writes test data, and checks nothing",
 		"TestTimers":          "it needs the package, whose build takes minutes; the release workflow runs it",
 	}

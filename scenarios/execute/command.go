@@ -148,6 +148,8 @@ func (ex *Executor) runProcess(ctx context.Context, p *invocationResult) (rig.Ou
 	fill := func(ctx context.Context, words []string) ([]string, error) { // for a fault's command
 		return ex.Fill(ctx, ex.Rig.TwinLayout().Renamed.ReplaceEach(words))
 	}
+	disconnect := ex.connectToEachMember(ctx, p.args)
+	defer disconnect()
 	r := *ex.Rig
 	r.Executable = cmp.Or(p.Program, r.Executable)
 	o, err := r.Command(ctx, rig.Command{

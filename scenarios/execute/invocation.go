@@ -59,7 +59,9 @@ type Invocation struct {
 	// LimitGaps means that the invocation must not cause a long write gap, unless something else
 	// prevents writes. See budget.
 	LimitGaps bool
-	Main      bool // the command under test; the report lists its steps
+	// WholeCluster is set if one of its steps is a procedure that takes the whole cluster down.
+	WholeCluster bool
+	Main         bool // the command under test; the report lists its steps
 	// goals returns the conditions that must hold if the process exits with status 0.
 	goals func(args []string) []judge.Goal
 	// isAssertion marks a command of the set-up that the scenario has named. Its failure can be a violation.

@@ -3,7 +3,7 @@
 //
 //	var PatchHosts = runbook.New("patchHosts", "patches and reboots the members' hosts", func(r *runbook.Runbook) {
 //		for _, host := range r.Members() {
-//			r.Require(runbook.NoPrimaryOn(host))
+//			r.SwitchOver(host)
 //			r.WhileStopped(host, func() {
 //				r.Shell("patch", host, "dnf -y upgrade --exclude='etcd*,postgresql*'")
 //				r.Reboot(host)
@@ -53,7 +53,8 @@
 //
 // # Rehearsals
 //
-// A twin has production's users and roles, and the names of the keys that the steps, checks and questions name.
+// A twin has the hosts and the versions of etcd that the steps name, production's users and roles, and the names of
+// the keys that the steps, checks and questions name.
 // It has no value and no password of production. So a required check that depends on values gets production's
 // answer, and a wait for keys is left out. Its snapshots and password files stay in the lab. The default lab has
 // only basic programs and no PostgreSQL; for apt or Patroni, add -lab=container.

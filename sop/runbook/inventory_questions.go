@@ -7,7 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// Group returns the hosts of a group of the inventory and of its children, in the order of the inventory.
+// Group returns the hosts of a group of the inventory and of its children, in the order of the inventory. A step
+// can act on those that are members or their clients, such as the database hosts.
 func (r *Runbook) Group(name string) []string {
 	return r.ask("group "+name, sampleHosts, func(v view.View) ([]string, error) {
 		hosts, err := v.Inventory.LoadedInventory.Inventory.HostsOf(name)

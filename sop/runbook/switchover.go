@@ -15,13 +15,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 const (
 	actSwitchOver plan.ActKind = "switch-over"
-	// switchoverTimeout covers the wait for a replica, the checkpoint of the primary, and its return as a replica.
+	// switchoverTimeout is for each instance on the host. It covers the wait for a replica, the checkpoint of the
+	// primary, and its return as a replica.
 	switchoverTimeout = 5 * time.Minute
 	switchoverPoll    = time.Second
 )
@@ -35,12 +37,16 @@ const (
 // also refuses a later stop or reboot of the host if a primary has come back. With a waiver, such a primary stays.
 func (r *Runbook) SwitchOver(host string) *Step {
 	host = r.inTwin(host)
+	timeout := switchoverTimeout
+	if r.sample == nil {
+		timeout *= time.Duration(max(1, len(r.answers.view.HostOrZero(host).PatroniInstances())))
+	}
 	s := &Step{
 		kind:    readyMadeStep,
 		id:      target.SwitchOverStep,
 		title:   "switch over, if it runs a PostgreSQL primary",
 		host:    host,
-		timeout: switchoverTimeout + time.Minute, // so that the step says what it has waited for
+		timeout: timeout + time.Minute, // so that the step says what it has waited for
 	}
 	s.holds = func(_ *execution, v view.View) error {
 		if s.isBegun() { // the old primary may be down, and the new one not promoted yet
@@ -53,7 +59,7 @@ func (r *Runbook) SwitchOver(host string) *Step {
 			Kind:    actSwitchOver,
 			Summary: "ask Patroni to move each primary away from " + host,
 			Manual:  "# for each primary on " + host + ": patronictl switchover",
-			Func:    (&switchover{e: e, host: host}).run,
+			Func:    (&switchover{e: e, host: host, timeout: timeout}).run,
 		}
 	}
 	if r.stopped != nil || r.isFinal {
@@ -102,9 +108,10 @@ func (r *Runbook) primariesCanLeave(s *Step) Check {
 
 // A switchover is the action of SwitchOver. It may be repeated at any point.
 type switchover struct {
-	e     *execution
-	host  string
-	moves map[string]*move // by the file of each instance that was seen to lead
+	e       *execution
+	host    string
+	timeout time.Duration
+	moves   map[string]*move // by the file of each instance that was seen to lead
 }
 
 // A move is the progress of one cluster.
@@ -123,7 +130,7 @@ func (w *switchover) run(ctx context.Context, v view.View) error {
 		}
 	}
 	scope := fact.Scope(fact.Host(w.host), fact.OtherHosts(others...))
-	deadline := w.e.site.Now().Add(switchoverTimeout)
+	deadline := w.e.site.Now().Add(w.timeout)
 	for {
 		now, err := w.e.site.Observe(ctx, scope)
 		if err != nil {
@@ -137,7 +144,7 @@ func (w *switchover) run(ctx context.Context, v view.View) error {
 			return nil
 		}
 		if w.e.site.Now().After(deadline) {
-			return fmt.Errorf("the switchover has not ended after %s: %v", switchoverTimeout, pending)
+			return fmt.Errorf("the switchover has not ended after %s: %v", w.timeout, pending)
 		}
 		if err := wait.Sleep(ctx, switchoverPoll); err != nil {
 			return err
@@ -172,15 +179,15 @@ func (w *switchover) moveAway(ctx context.Context, v view.View, cluster database
 	if err != nil {
 		return err
 	}
-	if obstacle := cluster.obstacle(request); obstacle != nil {
-		refusal := plan.RefusalList{{Host: w.host, Found: obstacle.Error()}}
-		if plan.UnwaivedError(w.e.safeguardOf(NoPrimaryOn(w.host)), refusal, waived) == nil {
-			return nil
-		}
-		return plan.FinalError{Err: obstacle}
-	}
 	m := w.moves[cluster.own.Config.Path]
-	if m == nil {
+	obstacle := cluster.obstacle(request)
+	isSilent := m == nil && !cluster.own.Report.Answers()
+	switch {
+	case (obstacle != nil || isSilent) && w.isWaived(waived):
+		return nil
+	case obstacle != nil:
+		return plan.FinalError{Err: obstacle}
+	case m == nil:
 		m = &move{}
 		w.moves[cluster.own.Config.Path] = m
 	}
@@ -207,6 +214,11 @@ func (w *switchover) moveAway(ctx context.Context, v view.View, cluster database
 	}
 	m.wasRequested = true
 	return fmt.Errorf("the switchover of %s was requested", cluster.name())
+}
+
+func (w *switchover) isWaived(waived []string) bool {
+	name := NoPrimaryOn(w.host).Name
+	return slices.Contains(waived, name) || slices.Contains(waived, safeguard.OnHost(name, w.host))
 }
 
 // request names no candidate: Patroni would promote that one even if another replica had received more.

@@ -119,7 +119,8 @@ func (d database) cannotMove(why string) error {
 // checkReplicas returns nil if a replica may be promoted, streams from the primary, and has received a position.
 func (d database) checkReplicas(position int64) error {
 	if !d.own.IsPrimary() {
-		return d.cannotMove("Patroni does not report it as the primary: it is " + d.own.State.Describe())
+		return fmt.Errorf("the instance of %s on %s may be a primary, and its Patroni cannot switch over now: it is %s",
+			d.name(), d.own.Host, d.own.State.Describe())
 	}
 	var reasons []string
 	for _, replica := range d.others {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/runbook"
 )
 
 // This file adds targets to the module in docs/lab/team: drain, which leaves a member stopped, and
@@ -67,6 +68,9 @@ func init() {
 		Name: "crash", Summary: "panics", Steps: []sop.StepID{"wait"},
 		Build: func(sop.TargetCall) (sop.Procedure, error) { return planFunc(planCrash), nil },
 	})
+	More = append(More, runbook.New("grow", "adds a host that only its code names", func(r *runbook.Runbook) {
+		r.Run("addMember", "10.10.10.13")
+	}))
 	All = slices.Concat(More, All, []sop.Target{SetMotd})
 }
 

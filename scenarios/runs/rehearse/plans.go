@@ -48,7 +48,7 @@ func (c planComparison) compare(production, twin plan.PlanRecord) (d planDiffere
 	}
 	for _, s := range openSteps(production) {
 		switch {
-		case stopsByChance(s, c.host(c.inLab(s.Host))), followsPrimary(s) && c.canRun(s):
+		case stopsByChance(s, c.host(c.inLab(s.Host))), followsPrimary(s) && (c.canRun(s) || !c.hasPatroni(s.Host)):
 		case result.BacksUpFile(s.ID):
 			if len(changesWithout(changesOf(s, c.inLab), backups)) > 0 {
 				d.backupsLeftOut = append(d.backupsLeftOut, s)
@@ -125,6 +125,12 @@ func (c planComparison) onlyLabHasClient(s plan.StepRecord, h capture.Host) bool
 // followsPrimary reports whether a step is needed only where a primary runs. The lab starts its primary on the host
 // that the inventory names, and production's may have moved.
 func followsPrimary(s plan.StepRecord) bool { return s.ID == target.SwitchOverStep }
+
+// hasPatroni reports whether a host of production has a Patroni.
+func (c planComparison) hasPatroni(name string) bool {
+	isPatroni := func(client capture.Client) bool { return client.Kind == "patroni" }
+	return slices.ContainsFunc(c.host(c.inLab(name)).Clients, isPatroni)
+}
 
 // stopsByChance reports whether a step stops a member that keeps crashing. That is needed only if
 // the member happens to run.

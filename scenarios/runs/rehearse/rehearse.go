@@ -319,7 +319,8 @@ func (rh *rehearsal) phases(_ context.Context, ex *execute.Executor) (execute.Ph
 	replaces, ends := rh.effectOnCluster()
 	main := execute.Invocation{
 		Name: strings.Join(rh.args, " "), Args: rh.args, Main: true, MayRefuse: true, Quiet: loadAlone, AfterHealthInterval: !replaces, UnderLoad: rh.Serves() && !replaces,
-		LimitGaps: rh.Data == nil && rh.Healthy(), // with production's data, all members share one disk, so gaps have no limit
+		WholeCluster: replaces,
+		LimitGaps:    rh.Data == nil && rh.Healthy(), // with production's data, all members share one disk, so gaps have no limit
 	}
 	if ends && rh.Serves() {
 		all = append(all, execute.LoadAlone(loadAlone))

@@ -95,7 +95,10 @@ func (rh *rehearsal) noteTrustOfClients(call []string, _ RehearseSpec) error {
 	return nil
 }
 
-func (rh *rehearsal) withUsers([]string, *execute.Executor, *execute.Invocation) []execute.Step {
+func (rh *rehearsal) withUsers(_ []string, _ *execute.Executor, main *execute.Invocation) []execute.Step {
+	if rh.isList() { // as Rig.Command does for enableAuth itself: the lab's own clients are unknown to it
+		main.Args = rig.WithWaivers(main.Args, "unknown-clients")
+	}
 	if rh.production != nil && rh.production.Capture.Auth {
 		return nil // the twin has its users
 	}

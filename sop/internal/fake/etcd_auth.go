@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -77,7 +78,10 @@ func (a authClient) RoleAdd(ctx context.Context, in *pb.AuthRoleAddRequest, _ ..
 
 func (a authClient) RoleGrantPermission(ctx context.Context, in *pb.AuthRoleGrantPermissionRequest, _ ...grpc.CallOption) (*pb.AuthRoleGrantPermissionResponse, error) {
 	return nil, a.change(ctx, func(c *Cluster) error {
-		c.Roles[in.Name] = append(c.Roles[in.Name], in.Perm)
+		hasSameRange := func(p *authpb.Permission) bool {
+			return bytes.Equal(p.Key, in.Perm.Key) && bytes.Equal(p.RangeEnd, in.Perm.RangeEnd)
+		}
+		c.Roles[in.Name] = append(slices.DeleteFunc(slices.Clone(c.Roles[in.Name]), hasSameRange), in.Perm)
 		return nil
 	})
 }
