@@ -40,7 +40,7 @@ func (d *Locked) NextInSeries(saved view.Saved, content io.ReaderAt) (*view.Seri
 // continues reports whether a snapshot has the history of an earlier one. A cluster that is installed again
 // with the same token has the same ID, and its revision soon passes that of a small cluster.
 func continues(saved, previous view.Saved, sums map[int64]uint32) bool {
-	if saved.Index < previous.Index || saved.StoreRevision() < previous.StoreRevision() {
+	if saved.StoreRevision() < previous.StoreRevision() {
 		return false
 	}
 	isCompacted := previous.Revision <= saved.Compacted

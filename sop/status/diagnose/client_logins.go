@@ -63,7 +63,7 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 		}
 	}
 	canRun := len(byPrefix) > 0 && s.view.RootPassword() != "" && procedure.CanGiveLogins(s.view)
-	mayHaveWrongPassword := func(f *advice.Finding) bool { // enableAuth changes no password that is in use
+	mayHaveWrongPassword := func(f *advice.Finding) bool { // the inventory may lack the right one
 		return stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin && s.withFile(f.Host, f.Client.File).login().isInFile
 	}
 	for _, findings := range byPrefix {
