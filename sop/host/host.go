@@ -152,11 +152,6 @@ type Question struct {
 	Mounts bool `json:",omitempty"`
 	// Search requests Facts.Mentions.
 	Search Search `json:",omitzero"`
-	// MaxAge allows a host to repeat Units, Processes, Ports, System and the contents of Dirs from an
-	// answer that is at most so old. It may do that only if the first of Units is active with the
-	// same process, no unit has started or stopped, and neither the units' files nor the entries of
-	// the directories have changed.
-	MaxAge time.Duration `json:",omitempty"`
 }
 
 // HTTPCredentials identify a client to an HTTP server. A host puts none of the passwords on a command line.

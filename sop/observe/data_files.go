@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
@@ -25,6 +26,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// maxListingAge is how long the WAL files that an inspection has listed are taken to be the present ones.
+const maxListingAge = 10 * time.Second
+
 // walSegments lists the WAL files on a host, in order.
 func (s *Observer) walSegments(ctx context.Context, v view.View, name string) (host.Host, []string, error) {
 	h, err := s.HostConn(v.Spec(name))
@@ -33,7 +37,7 @@ func (s *Observer) walSegments(ctx context.Context, v view.View, name string) (h
 	}
 	known := v.HostOrZero(name)
 	names := walNames(v.Spec(name), known.Facts)
-	if len(names) == 0 || s.Now().Sub(known.Taken) > maxFactAge { // etcd adds and deletes segments
+	if len(names) == 0 || s.Now().Sub(known.Taken) > maxListingAge { // etcd adds and deletes segments
 		var facts host.Facts
 		facts, err = h.Look(ctx, host.Question{Globs: walGlobs(v.Spec(name))})
 		names = walNames(v.Spec(name), facts)

@@ -18,7 +18,6 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	if !client {
 		q = memberQuestion(v, spec, scope, known)
 		askData(&q, v, spec, scope, last)
-		q.MaxAge = s.allowedAge(scope)
 	}
 	programs = addClientQueries(&q, v, spec, scope, known, last)
 	if (scope.Auth || v.RootPassword() != "") && slices.Contains(q.Dirs, config.ConfDir) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -87,17 +86,6 @@ func needsStableFacts(v view.View, scope view.Scope, known view.HostView) bool {
 // wouldReuseFromEarlierBoot reports whether q has left those facts out, and the answer shows a reboot.
 func (in *inspection) wouldReuseFromEarlierBoot(q host.Question) bool {
 	return !in.isOnlyClient && !q.System && in.result.Facts.BootID != in.known.Facts.BootID
-}
-
-// maxFactAge is how long a fact that is costly to read may be reused.
-const maxFactAge = 10 * time.Second
-
-// allowedAge returns how long a steady host may repeat its costly facts; see host.Question.MaxAge.
-func (s *Observer) allowedAge(scope view.Scope) time.Duration {
-	if s.run.Lock.Load() == nil || s.run.Recovers || scope.Ports || scope.RaftLogs {
-		return 0
-	}
-	return maxFactAge
 }
 
 // keepHostIdentity reuses the addresses and the system of a host if q did not ask for them.

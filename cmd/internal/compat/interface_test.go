@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -111,6 +112,8 @@ func jsonOutputs() []string {
 // jsonKeys gives the path and the kind of each value in the JSON form of a type.
 func jsonKeys(path string, t reflect.Type) (lines []string) {
 	switch {
+	case t == reflect.TypeFor[advice.Note]():
+		return jsonKeys(path, reflect.TypeFor[string]())
 	case t.Implements(reflect.TypeFor[json.Marshaler]()), t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return []string{"json " + path + " " + t.Name()}
 	case t.Kind() == reflect.Pointer:

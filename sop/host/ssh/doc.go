@@ -26,7 +26,7 @@
 // Any POSIX sh works; the scripts call coreutils, findutils, grep, sed, flock and systemctl.
 //
 // A session remembers the files, checksums and versions that it has read, and reads them again
-// only if their fingerprint has changed. See also host.Question.MaxAge.
+// only if their fingerprint has changed.
 //
 // # Errors
 //

@@ -55,8 +55,6 @@ type link struct {
 	tunnels       int // open ones
 	connections   int
 	commands      int
-
-	unitChanges atomic.Int64 // calls of systemctl that may have changed a unit
 }
 
 func newLink(c *Client, s Spec, socket string) *link {

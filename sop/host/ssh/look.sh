@@ -110,17 +110,6 @@ in_stats() {
 	[ "$1" ] && case $file_stats in *"$1"*) ;; *) false ;; esac
 }
 
-# check_steady UPTIME PID FINGERPRINT...: sets $steady if it is earlier than UPTIME, the process
-# runs, and stats has printed each FINGERPRINT
-steady=
-check_steady() {
-	[ "${uptime%.*}" -lt "$1" ] && [ -e "/proc/$2/exe" ] || return 0
-	shift 2
-	for fingerprint; do in_stats "$fingerprint" || return 0; done
-	steady=y unit_runs=y
-	result steady 0 is
-}
-
 # One head reads all files and prints their names between them. The parser takes their
 # lengths from stats.
 files() { # PATH FINGERPRINT...
@@ -177,17 +166,15 @@ can_list() {
 
 list_dirs() { find -H "$@" -printf '%H\0%P\0%y\0%b\0%T@\0' 2>/dev/null; }
 
-dirs() { # LIMIT PATH FINGERPRINT...: LIMIT is the most bytes of the listing, or empty
-	n=0 limit=$1 count=$(($# / 2)) needs_mounts=
+dirs() { # LIMIT PATH...: LIMIT is the most bytes of the listing, or empty
+	n=0 limit=$1 count=$(($# - 1)) needs_mounts=
 	shift
 	while [ "$n" -lt "$count" ]; do
-		d=$1 fingerprint=$2
-		shift 2
+		d=$1
+		shift
 		real_path dir "$n" "$d" -m
 		if ! exists dir "$n" "$d"; then
 			:
-		elif [ "$steady" ] && in_stats "$fingerprint"; then
-			result dir "$n" same
 		elif needs_mounts=y && [ -d "$d" ]; then
 			wal_link "$n" "$d/member/wal"
 			if can_list "$d" && can_list "$d/member" && can_list "$d/member/wal" && can_list "$d/wal"; then

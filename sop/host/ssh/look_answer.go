@@ -43,10 +43,7 @@ type reading struct {
 	q     host.Question
 	facts host.Facts
 	known cache
-	// beganAt is the host's /proc/uptime when the script began.
-	beganAt, took time.Duration
-	steady        bool            // see check_steady
-	sameDirs      map[string]bool // the directories that a steady host has not listed
+	took  time.Duration // how long the script has run
 
 	up       time.Duration // uptime
 	began    []uint64      // start time of each unit's process, in microseconds since boot
@@ -72,7 +69,6 @@ type reading struct {
 func (a *reading) prepare() {
 	q, f := a.q, &a.facts
 	a.stats, a.at = map[string]fileStat{}, map[string]string{}
-	a.sameDirs = map[string]bool{}
 	a.unitText, a.cached = map[string]unitFiles{}, map[int][]byte{}
 	a.spaces, a.inodes, a.listed = map[string]int64{}, map[string]int{}, map[string]bool{}
 	if len(q.Files) > 0 {
@@ -191,11 +187,7 @@ func (a *reading) finish() error {
 		}
 		a.facts.HTTP[url] = replyOf(b)
 	}
-	if a.steady {
-		a.repeatRecent()
-	}
 	a.updateCache()
-	a.updateRecent()
 	return nil
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // A host reads, hashes or runs a file again only if its fingerprint has changed: its inode, size,
@@ -20,7 +18,6 @@ type cache struct {
 	sums      fileCache[string]
 	versions  fileCache[string]
 	smallDirs map[string]bool // their listing needs no limit
-	recent    *recentAnswer
 	starts    unitStarts
 }
 
@@ -30,7 +27,6 @@ func newCache() cache {
 		sums:      fileCache[string]{},
 		versions:  fileCache[string]{},
 		smallDirs: map[string]bool{},
-		recent:    &recentAnswer{dirs: fileCache[host.Dir]{}},
 		starts:    unitStarts{},
 	}
 }
@@ -89,9 +85,7 @@ func (a *reading) updateCache() {
 		}
 	}
 	for _, dir := range a.q.Dirs {
-		if !a.sameDirs[dir] {
-			a.known.smallDirs[dir] = a.listingBytes < maxListing/16
-		}
+		a.known.smallDirs[dir] = a.listingBytes < maxListing/16
 	}
 }
 

@@ -84,18 +84,6 @@ func walHead(d *host.Dir, r result) {
 	}
 }
 
-func (a *reading) sameDir(r result) error {
-	name, err := asked(a.q.Dirs, r.index)
-	if err != nil {
-		return err
-	}
-	if _, cached := a.known.recent.dirs[name]; !cached || !a.steady {
-		return fmt.Errorf("%s is reported as unchanged, but was never listed", name)
-	}
-	a.sameDirs[name] = true
-	return nil
-}
-
 func (a *reading) dirInListing(r result) error {
 	return update(a.listed, a.q.Dirs, r, func(isReported *bool, _ result) { *isReported = false })
 }

@@ -28,7 +28,6 @@ var protocol = map[string]parser{
 	"boot is":    always(func(a *reading, r result) { a.facts.BootID = r.value }),
 	"script ran": func(a *reading, r result) error { return a.duration(r.value) },
 	"clock is":   func(a *reading, r result) error { return a.clock(r.value) },
-	"steady is":  always(func(a *reading, _ result) { a.steady = true }),
 
 	// Files. Callers get parts of the heads, which may also be cached.
 	"stats are":    func(a *reading, r result) error { return a.readStats(r.content) },
@@ -49,7 +48,6 @@ var protocol = map[string]parser{
 	"dir link":        ofDir(func(d *host.Dir, r result) { d.WALLink = path.Clean(r.value) }),
 	"dir problem":     ofDir(func(d *host.Dir, r result) { d.Problem = r.value }),
 	"dir wal":         ofDir(walHead),
-	"dir same":        (*reading).sameDir,
 	"dir listed":      (*reading).dirInListing,
 	"dir at":          (*reading).existingPart,
 	"found are":       func(a *reading, r result) error { return a.found(r.content) },

@@ -16,11 +16,10 @@ import (
 func question(q host.Question, known cache) string {
 	s := script{"exec </dev/null", "start_answer"}
 	s.callIfAny("stats", statPaths(q))
-	s.callIfAny("check_steady", known.recent.conditions(q))
-	s.askServices(q, known.recent)
+	s.askServices(q)
 	s.askEvidence(q.Services)
 	s.askFiles(q, known)
-	s.askNetwork(q, known.recent)
+	s.askNetwork(q)
 	for i, t := range q.Trials {
 		s.call(trialCall(i, t)...)
 	}
@@ -56,25 +55,14 @@ func (s *script) callIfAny(function string, arguments []string) {
 	}
 }
 
-// callUnlessSteady calls a function unless its result is cached and check_steady has passed.
-func (s *script) callUnlessSteady(cached bool, words ...string) {
-	line := quoteAll(words...)
-	if cached {
-		line = `[ "$steady" ] || ` + line
-	}
-	*s = append(*s, line)
-}
-
-func (s *script) askServices(q host.Question, recent *recentAnswer) {
-	if len(q.Units) > 0 {
-		s.callUnlessSteady(true, append([]string{"units"}, q.Units...)...)
-	}
+func (s *script) askServices(q host.Question) {
+	s.callIfAny("units", q.Units)
 	if len(q.Processes) > 0 {
 		comm, argument := processPatterns(q.Processes)
-		s.callUnlessSteady(true, append([]string{"processes", comm, argument}, q.Processes...)...)
+		s.call(append([]string{"processes", comm, argument}, q.Processes...)...)
 	}
 	if q.System {
-		s.callUnlessSteady(recent.q.System, "system")
+		s.call("system")
 	}
 	for i, unit := range q.Journals {
 		s.call("journal", strconv.Itoa(i), unit, strconv.Itoa(host.JournalBytes))
@@ -83,13 +71,7 @@ func (s *script) askServices(q host.Question, recent *recentAnswer) {
 
 // statPaths returns the paths whose metadata a question needs.
 func statPaths(q host.Question) []string {
-	all := slices.Concat(q.Files, q.Sums, q.Programs)
-	for _, dir := range q.Dirs {
-		all = append(all, withEtcdDirs(dir)...)
-	}
-	if len(q.Processes) > 0 {
-		all = append(all, invocationsDir, "/run/systemd/system", "/etc/systemd/system", "/etc/systemd/system/multi-user.target.wants")
-	}
+	all := slices.Concat(q.Files, q.Sums, q.Programs, q.Dirs)
 	if q.Etcd != "" {
 		all = append(all, q.Etcd)
 	}
@@ -100,7 +82,7 @@ func (s *script) askFiles(q host.Question, known cache) {
 	s.callIfAny("files", known.files.withFingerprints(q.Files))
 	s.callIfAny("sums", known.sums.withFingerprints(q.Sums))
 	if len(q.Dirs) > 0 {
-		s.callIfAny("dirs", append([]string{known.listingLimit(q.Dirs)}, known.recent.dirs.withFingerprints(q.Dirs)...))
+		s.callIfAny("dirs", append([]string{known.listingLimit(q.Dirs)}, q.Dirs...))
 		s.callIfAny("free_space", q.Dirs)
 	}
 	if q.Mounts {
@@ -131,9 +113,9 @@ func (s *script) askMentions(search host.Search) {
 	s.call(slices.Concat(call, []string{"--"}, search.Paths)...)
 }
 
-func (s *script) askNetwork(q host.Question, recent *recentAnswer) {
+func (s *script) askNetwork(q host.Question) {
 	if len(q.Ports) > 0 {
-		s.callUnlessSteady(slices.Equal(q.Ports, recent.q.Ports), "listeners", portPattern(q.Ports))
+		s.call("listeners", portPattern(q.Ports))
 	}
 	if len(q.Callers) > 0 {
 		s.call("connections", portPattern(q.Callers))

@@ -27,7 +27,7 @@ func (a *reading) duration(value string) error {
 	first, last, _ := strings.Cut(value, " ")
 	began, badFirst := time.ParseDuration(first + "s")
 	ended, badLast := time.ParseDuration(last + "s")
-	a.beganAt, a.took = began, ended-began
+	a.took = ended - began
 	return errors.Join(badFirst, badLast)
 }
 

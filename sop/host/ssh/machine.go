@@ -59,7 +59,6 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		if err != nil {
 			return host.Facts{}, err
 		}
-		s.forgetChangedUnits()
 		var facts host.Facts
 		var unreadable error
 		r, err := s.run(ctx, question(q, s.known), nil)
@@ -100,7 +99,6 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	if m.link.client.config.ReadOnly {
 		return fmt.Errorf("%s on %s: %w", a, m.Name(), errReadOnly)
 	}
-	defer m.link.countUnitChanges(a)
 	switch p := a.(type) {
 	case host.PutProgram:
 		return m.putProgram(ctx, p)
@@ -124,7 +122,6 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 	if m.link.client.config.ReadOnly {
 		return 0, fmt.Errorf("%d changes on %s: %w", len(all), m.Name(), errReadOnly)
 	}
-	defer m.link.countUnitChanges(all...)
 	n, whole := 0, ""
 	for ; n < len(all); n++ {
 		script, err := scriptOf(all[n])

@@ -31,17 +31,16 @@ const loop = `trap "" HUP; export LC_ALL=C; exec 3>&1; echo; echo "@etcdrill rea
 // A session is a shell on a host that runs scripts in sequence. Only one caller uses it at a
 // time.
 type session struct {
-	link        *link
-	over        *attempt // the connection; nil for the local host
-	process     *process
-	in, out     *os.File
-	lines       *bufio.Reader // reads from out
-	uid         int           // uid of the shell
-	sudo        *sudoAnswer
-	mark        string // separates the parts of requests and replies; empty until the library has run
-	known       cache
-	unitChanges int64 // link.unitChanges when known.recent was last checked
-	spent       bool  // the session cannot be reused
+	link    *link
+	over    *attempt // the connection; nil for the local host
+	process *process
+	in, out *os.File
+	lines   *bufio.Reader // reads from out
+	uid     int           // uid of the shell
+	sudo    *sudoAnswer
+	mark    string // separates the parts of requests and replies; empty until the library has run
+	known   cache
+	spent   bool // the session cannot be reused
 }
 
 // quit abandons a session. It does not stop a running script, either locally or over ssh,
