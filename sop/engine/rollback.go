@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -83,7 +82,7 @@ func (r rollback) undoBeforeRestart(ctx context.Context, name string, v view.Vie
 	if !isOwnChange || wasRestarted {
 		return "", nil
 	}
-	if v, err = r.observeWithBinary(ctx, name); err != nil {
+	if v, err = r.observer.Observe(ctx, r.scopeOfHost(name)); err != nil {
 		return "", err
 	}
 	c.Restarts = true // the earlier files must be safe for the next start
@@ -94,7 +93,7 @@ func (r rollback) undoBeforeRestart(ctx context.Context, name string, v view.Vie
 	if err := r.apply(ctx, v, name, acts...); err != nil {
 		return "", err
 	}
-	if v, err = r.observeWithBinary(ctx, name); err == nil && guard.UnitLoaded(name)(v) != nil {
+	if v, err = r.observer.Observe(ctx, r.scopeOfHost(name)); err == nil && guard.UnitLoaded(name)(v) != nil {
 		err = r.apply(ctx, v, name, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
 	}
 	if err != nil {
@@ -112,7 +111,7 @@ func (r rollback) undoOnMember(ctx context.Context, name string, c statedir.Chan
 			return none, err
 		}
 	}
-	v, err := r.observeWithBinary(ctx, name)
+	v, err := r.observer.Observe(ctx, r.scopeOfHost(name))
 	if err != nil {
 		return none, err
 	}
@@ -170,9 +169,4 @@ func (r rollback) disableAuth(ctx context.Context, name string, c statedir.Chang
 		return none, err
 	}
 	return r.withClientOutcome(ctx, name, c, v, "Authentication is disabled again")
-}
-
-// observeWithBinary observes a host, including the version of its binary.
-func (r rollback) observeWithBinary(ctx context.Context, name string) (view.View, error) {
-	return r.observer.Observe(ctx, fact.Add(r.scopeOfHost(name), fact.Ports))
 }

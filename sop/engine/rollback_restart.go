@@ -24,7 +24,7 @@ func (r rollback) stopWritingToCopy(ctx context.Context, name string, c statedir
 	if v, err := r.awaitMember(ctx, name, guard.UnitStopped(name), plan.Starting, v); err != nil {
 		return v, err
 	}
-	return r.observeWithBinary(ctx, name)
+	return r.observer.Observe(ctx, r.scopeOfHost(name))
 }
 
 // mayLeaveCopy reports whether a member has failed in the new directory of a move, and a rollback can

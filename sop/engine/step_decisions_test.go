@@ -93,7 +93,7 @@ func TestStepBeginsWithAPartialObservation(t *testing.T) {
 	mkdir := stepOf(onC(host.MakeDir{Path: DataDir}))
 	require.NotNil(t, r.scopesOf(mkdir).before.HostPart)
 	require.False(t, r.scopesOf(mkdir.Reading(fact.OtherHosts(B))).partly, "it reads another host")
-	require.Nil(t, r.scopesOf(mkdir.Reading(fact.Ports)).before.HostPart, "it reads the ports")
+	require.Nil(t, r.scopesOf(mkdir.Reading(fact.Tools)).before.HostPart, "it reads the tools")
 }
 
 func TestWhenAStepObservesAgain(t *testing.T) {

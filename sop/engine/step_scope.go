@@ -42,7 +42,7 @@ func (r *run) actionScope(s plan.Step, own view.Scope) view.Scope {
 		about(r.plan, s.Host),
 		fact.OtherHosts(own.OtherHosts...),
 		fact.If(traits.FilesOnly || waitsInLane(s), fact.MembersAsBefore),
-		fact.If(traits.InstallsPrograms, fact.Ports),
+		fact.If(traits.InstallsPrograms, fact.Tools),
 	)
 	return fact.Add(scope, fact.If(traits.OnAdminHost, fact.NoHost))
 }

@@ -31,10 +31,10 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 	_, wanted := v.Wanted.Host(spec.Name)
 	infra := slices.Contains(plan.InfraHosts(v), spec.Name)
 	if (infra || wanted) && !scope.ToolsOnSubjectsOnly || slices.Contains(scope.Subjects, spec.Name) {
-		if full || scope.Ports {
+		if full || scope.Tools {
 			q.Programs = append(q.Programs, config.EtcdctlPath)
 		}
-		if wanted && (full || scope.Ports) {
+		if wanted && (full || scope.Tools) {
 			q.Programs = append(q.Programs, v.ToolPath(spec.Name, "etcdutl"))
 		}
 	}

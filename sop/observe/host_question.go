@@ -62,11 +62,11 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
 		q.Files = append(q.Files, config.InfraCAPath)
 	}
-	if needsStableFacts(v, scope, known) {
-		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
-		q.Ports = withPorts(q.Ports, v.RolloutClientPorts(spec.Name), v.RolloutPeerPorts(spec.Name))
-		q.Addrs, q.System = true, true
-	}
+	q.Ports = withPorts([]int{spec.ClientPort, spec.PeerPort}, v.RolloutClientPorts(spec.Name), v.RolloutPeerPorts(spec.Name))
+	q.Users = []string{l.User}
+	q.Etcd = l.Binary
+	q.Addrs = true
+	q.System = true
 	if scope.Trust || slices.Contains(scope.OtherHosts, spec.Name) { // expensive: the kernel scans a table whose size grows with its memory
 		q.Callers = withPorts([]int{spec.ClientPort}, v.RolloutClientPorts(spec.Name))
 	}

@@ -94,12 +94,8 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 		in.result.Problem = problemText(err)
 		return in.result
 	}
-	if in.wouldReuseFromEarlierBoot(q) {
-		scope.Ports = true
-		return s.observeHost(ctx, v, spec, scope)
-	}
 	in.reuseUnaskedFacts(q, asksPrograms)
-	if q.Etcd != "" {
+	if !in.isOnlyClient && (scope.AllHosts || scope.Tools || in.result.Listen == "") {
 		in.findListenAddress(limited)
 	}
 	if in.scope.PeerPorts && !in.isOnlyClient {

@@ -274,6 +274,7 @@ func (s *Observer) reobserveIfNeeded(ctx context.Context, v view.View, scope vie
 		v = s.ProbeClients(ctx, v, scope)
 		return v, ctx.Err()
 	}
-	scope.KeepsMembers, scope.Ports = false, true
+	scope.KeepsMembers = false
+	scope.Tools = true
 	return s.Observe(ctx, scope)
 }

@@ -77,18 +77,7 @@ func (in *inspection) mayReuseAnswer(q host.Question) bool {
 	return view.IsFullyObserved(rest) && sameQuestion(q, in.known.LastQuestion)
 }
 
-// needsStableFacts reports whether a member's host is asked for the costly facts that most steps do not
-// change: its ports, users, addresses, system, and the version of etcd.
-func needsStableFacts(v view.View, scope view.Scope, known view.HostView) bool {
-	return scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() || askedWrongPaths(v, known)
-}
-
-// wouldReuseFromEarlierBoot reports whether q has left those facts out, and the answer shows a reboot.
-func (in *inspection) wouldReuseFromEarlierBoot(q host.Question) bool {
-	return !in.isOnlyClient && !q.System && in.result.Facts.BootID != in.known.Facts.BootID
-}
-
-// keepHostIdentity reuses the addresses and the system of a host if q did not ask for them.
+// keepHostIdentity reuses the addresses and the system of a client's host if q did not ask for them.
 func keepHostIdentity(facts *host.Facts, known host.Facts, q host.Question) {
 	if !q.Addrs {
 		facts.Addrs = known.Addrs
@@ -105,9 +94,6 @@ func (in *inspection) reuseUnaskedFacts(q host.Question, askedPrograms bool) {
 	in.result.Connections = in.known.Connections
 
 	facts, known := &in.result.Facts, in.known.Facts
-	if q.Etcd == "" {
-		facts.Ports, facts.Users, facts.Etcd = known.Ports, known.Users, known.Etcd
-	}
 	if len(q.Callers) == 0 {
 		facts.Callers = known.Callers
 	}

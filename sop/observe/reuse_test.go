@@ -120,17 +120,6 @@ func TestReuseOfStableFacts(t *testing.T) {
 	inCluster(t, func(g *fake.Rig) {
 		ofHost := view.Scope{Host: fake.Hosts[0]}
 		row := invalidations(g, ofHost, func(r *reuse) bool {
-			r.machine.Is("3.7.9")
-			version := r.hostIn(r.observe(r.scope)).Facts.Etcd.Version
-			require.NotEmpty(r.T, version)
-			return version == "3.7.9"
-		})
-		row("an observation of every host", ofEveryHost)
-		row("a step installs a program", func(r *reuse) { fact.Ports(&r.scope) })
-		row("the host was unreachable", wasUnreachable)
-		row("a reboot", reboots)
-
-		row = invalidations(g, ofHost, func(r *reuse) bool {
 			r.machine.Lay(config.PatroniPath, "root", "root", 0o644, "scope: pg\n")
 			return r.hostIn(r.observe(r.scope)).HasPostgres()
 		})
@@ -241,4 +230,16 @@ func TestEachInvalidationHasATest(t *testing.T) {
 			require.True(t, bytes.Contains(tests, []byte(strconv.Quote(event))), "%s has no case %q", row[2], event)
 		}
 	}
+}
+
+func TestEachInspectionReadsTheVersionOfEtcd(t *testing.T) {
+	inCluster(t, func(g *fake.Rig) {
+		site, ofHost := g.Operator().Site, view.Scope{Host: fake.Hosts[0]}
+		for _, installed := range []string{"3.7.8", "3.7.9"} {
+			g.World.Machine(ofHost.Host).Is(installed)
+			v, err := site.Observe(g.T.Context(), ofHost)
+			require.NoError(g.T, err)
+			require.Equal(g.T, installed, v.HostOrZero(ofHost.Host).Facts.Etcd.Version)
+		}
+	})
 }

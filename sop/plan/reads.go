@@ -27,7 +27,7 @@ func (s Step) OtherHosts() []string { return fact.Scope(StepReads(s)).OtherHosts
 func SafeguardsRead(needs ...Safeguard) fact.Fact {
 	var all []fact.Fact
 	for _, s := range needs {
-		all = append(all, fact.All(safeguard.Named(s.Name).Reads...), fact.OtherHosts(s.OtherHosts...), fact.If(s.Ports, fact.Ports))
+		all = append(all, fact.All(safeguard.Named(s.Name).Reads...), fact.OtherHosts(s.OtherHosts...))
 	}
 	return fact.All(all...)
 }

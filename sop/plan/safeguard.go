@@ -39,8 +39,6 @@ type Safeguard struct {
 	WaitsUpTo Patience
 	// OtherHosts are other hosts that it needs, together with their client connections.
 	OtherHosts []string
-	// Ports is set if it needs the host's listening ports, which are not always observed.
-	Ports bool
 }
 
 // Check returns a safeguard that needs nothing but its declaration and a condition.

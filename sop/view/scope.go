@@ -39,7 +39,7 @@ type Scope struct {
 	Trust       bool   // read the trust bundles and certificates of clients, and list the members' connections
 	PeerPorts   bool   // probe the peer ports between hosts
 	ProbesLinks bool   // like PeerPorts, but only between the members
-	Ports       bool   // also list the listening ports on Host
+	Tools       bool   // get the versions of etcdctl and etcdutl on Host again
 	TrialStart  bool   // test the etcd that Host will run against its current configuration
 	RaftLogs    bool   // read the end of the WAL on each inspected host
 	RaftLogHost string // like RaftLogs, for one host

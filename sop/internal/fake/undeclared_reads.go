@@ -15,10 +15,6 @@ import (
 
 // spoilers make each of fact.AllCostly bad news.
 var spoilers = map[string]func(v *view.View, h *view.HostView){
-	"Ports": func(v *view.View, h *view.HostView) {
-		spec := v.Spec(h.Name)
-		h.Facts.Ports = map[int]string{spec.ClientPort: "spoiled", spec.PeerPort: "spoiled"}
-	},
 	"PeerLinks": func(v *view.View, h *view.HostView) {
 		h.Facts.Dials = map[string]string{}
 		for _, other := range v.Hosts {

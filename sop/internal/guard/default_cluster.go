@@ -16,7 +16,7 @@ import (
 // DefaultClusterUnused requires that no client has written to the view.DefaultCluster on a host. With
 // afterStop, its files must have been read after etcd stopped, so that no write can follow.
 func DefaultClusterUnused(name string, afterStop bool) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.BlankHost, Show: show.OnHost("etcdctl get '' --prefix --keys-only"), Ports: true,
+	return plan.Safeguard{Name: safeguard.BlankHost, Show: show.OnHost("etcdctl get '' --prefix --keys-only"),
 		Holds: OnHost(name, func(v view.View, _ host.Facts) error {
 			c, exists := v.DefaultClusterOn(name)
 			switch {

@@ -140,7 +140,6 @@ func EtcdStopped(name string) plan.Safeguard {
 	return plan.Safeguard{
 		Name:      safeguard.Stopped,
 		WaitsUpTo: plan.Looking,
-		Ports:     true,
 		Holds: func(v view.View) error {
 			if err := UnitStopped(name)(v); err != nil {
 				return err

@@ -12,7 +12,7 @@ type Costly struct {
 	IsIn func(view.Scope) bool
 	// NeedsWholeHost is set if a partial observation of the Host cannot have it.
 	NeedsWholeHost bool
-	// IsOfProcedure is set if a procedure asks for it in every observation, so that no step declares it.
+	// IsOfProcedure is set if the procedure or an action asks for it, so that no step declares it.
 	IsOfProcedure bool
 }
 
@@ -20,7 +20,7 @@ type Costly struct {
 // tests search every plan for a check that reads one without declaring it.
 func AllCostly() []Costly {
 	return []Costly{
-		{Name: "Ports", IsIn: func(s view.Scope) bool { return s.Ports }, NeedsWholeHost: true},
+		{Name: "Tools", IsIn: func(s view.Scope) bool { return s.Tools }, NeedsWholeHost: true, IsOfProcedure: true},
 		{Name: "PeerLinks", IsIn: func(s view.Scope) bool { return s.PeerPorts }},
 		{Name: "Handshakes", IsIn: func(s view.Scope) bool { return s.Handshakes }, NeedsWholeHost: true},
 		{Name: "VIPManagerProbes", IsIn: view.Scope.ProbesClients},
@@ -47,8 +47,8 @@ func NeedsWholeHost(s view.Scope) bool {
 	return slices.ContainsFunc(AllCostly(), func(c Costly) bool { return c.NeedsWholeHost && c.IsIn(s) })
 }
 
-// Ports is the listening ports of the Host, and the version of its etcd.
-func Ports(s *view.Scope) { s.Ports = true }
+// Tools is the versions of etcdctl and etcdutl on the Host.
+func Tools(s *view.Scope) { s.Tools = true }
 
 // PeerLinks is whether the hosts reach each other's peer ports.
 func PeerLinks(s *view.Scope) { s.PeerPorts = true }

@@ -247,8 +247,7 @@ var topics = []struct {
 		Checks: "refuses a new host on which etcd already runs, or whose ports are in use. The host's data directory " +
 			"must be empty, unless the data belongs to the new member. A cluster that etcd's package started passes " +
 			"if no client has written to it",
-		Recalls: []fact.Fact{fact.Ports},
-		ByHand:  show.OnHost("ls -A %s", show.DataDir()),
+		ByHand: show.OnHost("ls -A %s", show.DataDir()),
 	}, {
 		Name: "own-address",
 		Checks: "refuses a new member that would listen on an address which its host does not have, as behind NAT. " +
