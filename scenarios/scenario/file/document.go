@@ -18,28 +18,44 @@ import (
 // variants of the file. Its methods return copies.
 type Document []*yaml.Node
 
+// parsedFiles has the documents of each file that was read, by path, and then by the name that selects them.
+// All documents of a file are also under the empty name.
+type parsedFiles map[string]map[string][]*yaml.Node
+
 // asWritten returns the document of a scenario that was read from a file.
-func asWritten(sc scenario.Scenario) (Document, error) {
-	content, err := os.ReadFile(sc.File)
-	if err != nil {
-		return nil, err
+func (files parsedFiles) asWritten(sc scenario.Scenario) (Document, error) {
+	if files[sc.File] == nil {
+		content, err := os.ReadFile(sc.File)
+		if err != nil {
+			return nil, err
+		}
+		files[sc.File] = byName((&yamlReader{}).documents(content))
 	}
-	roots := (&yamlReader{}).documents(content)
-	if sc.Selector != "" {
-		roots = slices.DeleteFunc(roots, func(root *yaml.Node) bool {
-			return unquoted(unaliased(Document(root.Content).Get("name"))).Value != sc.Name
-		})
+	name := sc.Name
+	if sc.Selector == "" {
+		name = ""
 	}
+	roots := files[sc.File][name]
 	if len(roots) != 1 {
 		return nil, fmt.Errorf("%s has changed since it was read", sc.File)
 	}
 	return plainNode(roots[0]).Content, nil
 }
 
+func byName(roots []*yaml.Node) map[string][]*yaml.Node {
+	named := map[string][]*yaml.Node{}
+	for _, root := range roots {
+		name := unquoted(unaliased(Document(root.Content).Get("name"))).Value
+		named[name] = append(named[name], root)
+	}
+	named[""] = roots
+	return named
+}
+
 // DocumentOf returns the file of a scenario, in a form that can be saved in any directory. A scenario
 // without a file gets one, unless it has a part that no file can say.
 func DocumentOf(sc scenario.Scenario) (Document, error) {
-	d, err := documentFor(sc)
+	d, err := parsedFiles{}.documentFor(sc)
 	if err != nil {
 		return nil, err
 	}
@@ -64,11 +80,11 @@ func DocumentOf(sc scenario.Scenario) (Document, error) {
 	return d.WithText("group", scenario.GroupOf(sc.Start)), nil
 }
 
-func documentFor(sc scenario.Scenario) (Document, error) {
+func (files parsedFiles) documentFor(sc scenario.Scenario) (Document, error) {
 	if sc.File == "" {
 		return write(sc)
 	}
-	return asWritten(sc)
+	return files.asWritten(sc)
 }
 
 // plainNode copies a node without comments and aliases, which may refer to what is removed.

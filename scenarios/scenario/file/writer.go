@@ -17,8 +17,9 @@ import (
 // Text returns scenarios as one scenario file.
 func Text(all []scenario.Scenario) (string, error) {
 	var documents []string
+	files := parsedFiles{}
 	for _, sc := range all {
-		d, err := documentFor(sc)
+		d, err := files.documentFor(sc)
 		if err != nil {
 			return "", fmt.Errorf("%s cannot be written as a file: %w", sc.Name, err)
 		}

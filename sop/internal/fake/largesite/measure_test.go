@@ -21,6 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
@@ -123,6 +124,14 @@ func (s *site) status() error {
 	return nil
 }
 
+func (s *site) capture() (err error) {
+	s.measure(func(op *fake.Operator) string {
+		_, err = describe.Capture(s.T.Context(), op.Site)
+		return ""
+	})
+	return err
+}
+
 func (s *site) addMember() error { return s.run(procedure.AddMember{Host: fake.Hosts[3]}) }
 
 func (s *site) restart() error { return s.run(procedure.Restart{Since: time.Now()}) }
@@ -157,6 +166,7 @@ type command struct {
 func commands() []command {
 	return []command{
 		{"status", (*site).status},
+		{"capture", (*site).capture},
 		{"addMember", (*site).addMember},
 		{"restart", (*site).restart},
 		{"stopCluster+startCluster", (*site).stopAndStart},
