@@ -30,9 +30,11 @@ type siteClient struct {
 
 // siteClients finds the clients of a View, and how to make them load their files.
 type siteClients struct {
-	view    view.View
-	rows    []census.Instance
-	results func() map[clientFile]clientResults
+	view     view.View
+	rows     []census.Instance
+	byFile   map[clientFile]census.Instance
+	byPrefix map[string][]census.Instance
+	results  func() map[clientFile]clientResults
 }
 
 func clientsOf(v view.View) siteClients {
@@ -43,7 +45,17 @@ func clientsOf(v view.View) siteClients {
 		}
 		return byFile
 	})
-	return siteClients{view: v, rows: census.Instances(v), results: results}
+	s := siteClients{view: v, rows: census.Instances(v), results: results}
+	s.byFile = map[clientFile]census.Instance{}
+	s.byPrefix = map[string][]census.Instance{}
+	for _, r := range s.rows {
+		file := clientFile{r.Host, r.Config.Path}
+		if _, isKnown := s.byFile[file]; !isKnown {
+			s.byFile[file] = r
+		}
+		s.byPrefix[r.Config.Prefix] = append(s.byPrefix[r.Config.Prefix], r)
+	}
+	return s
 }
 
 // withFile returns the client that reads a file on a host.
@@ -54,10 +66,7 @@ func (s siteClients) withFile(name, file string) siteClient {
 			c.Client = found
 		}
 	}
-	isItsRow := func(r census.Instance) bool { return r.Host == name && r.Config.Path == file }
-	if at := slices.IndexFunc(s.rows, isItsRow); at >= 0 {
-		c.row = s.rows[at]
-	}
+	c.row = s.byFile[clientFile{name, file}]
 	return c
 }
 

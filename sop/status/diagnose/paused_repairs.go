@@ -29,8 +29,7 @@ func (s siteClients) isInLeaderlessCluster(c siteClient) bool {
 }
 
 func (s siteClients) clusterOf(c siteClient) []census.Instance {
-	isOther := func(r census.Instance) bool { return r.Config.Prefix != c.row.Config.Prefix }
-	return slices.DeleteFunc(slices.Clone(s.rows), isOther)
+	return slices.Clone(s.byPrefix[c.row.Config.Prefix])
 }
 
 func (s siteClients) hasUnreachableHost() bool {
