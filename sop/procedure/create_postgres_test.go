@@ -45,7 +45,7 @@ func TestRebuildKeepsThePrimaryWhereverItIsKilled(t *testing.T) {
 				time.Sleep(fake.LoopWait)
 				cut.Bearers() // lets the Patronis run
 			}
-			cut.Must(cut.Resumed(rebuild(cut)))
+			cut.Must(cut.Rebuilding(func() procedure.CreateCluster { return rebuild(cut) })())
 			pg := cut.World.Machines[fake.PgHosts[0]].Patroni.Pg
 			require.Equal(t, fake.PgHosts[0], pg.Leader, "killed at %v", at)
 			requireResumed(cut)

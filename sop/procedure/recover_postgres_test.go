@@ -32,11 +32,12 @@ func inBothRecoveries(t *testing.T, test func(g *fake.Rig, pg *fake.Postgres, co
 				pg := loseEtcdAfterSwitchover(g)
 				time.Sleep(time.Minute)
 				began := time.Now()
+				nextRebuild := g.Rebuilding(func() procedure.CreateCluster { return rebuild(g) })
 				test(g, pg, func() plan.Procedure {
 					if name == "restore" {
 						return g.Restore(began)
 					}
-					return g.Resumed(rebuild(g))
+					return nextRebuild()
 				})
 			})
 		})

@@ -292,11 +292,11 @@ func Sweeps() []sweep {
 		}},
 		{Name: "purge", Hosts: 3, Prepare: up, Procedure: always(procedure.PurgeCluster{})},
 		{Name: "create over 3", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			return func() plan.Procedure {
-				p := g.Create() // each run has its own token
+			return g.Rebuilding(func() procedure.CreateCluster {
+				p := g.Create()
 				p.Clean = &yes
-				return g.Resumed(p)
-			}
+				return p
+			})
 		}},
 		{Name: "create again", Hosts: 1, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
 			p := g.Create() // the token identifies this creation, so reruns share it
@@ -306,8 +306,15 @@ func Sweeps() []sweep {
 	}
 }
 
-// Resumed returns p as the command line builds it, with the interrupted runs in the journals.
-func (g *Rig) Resumed(p procedure.CreateCluster) procedure.CreateCluster {
-	p, _ = procedure.ResumeCreate(p, g.Operator().Site.StateDir().History(), time.Now())
-	return p
+// Rebuilding returns one createCluster for each run, as the command line builds it: with a new token, and with the
+// interrupted runs in the journals. After a run that has finished it returns the same one, which has nothing to do.
+func (g *Rig) Rebuilding(create func() procedure.CreateCluster) func() plan.Procedure {
+	var last plan.Procedure
+	return func() plan.Procedure {
+		p, isResumed := procedure.ResumeCreate(create(), g.Operator().Site.StateDir().History(), time.Now())
+		if isResumed || last == nil {
+			last = p
+		}
+		return last
+	}
 }
