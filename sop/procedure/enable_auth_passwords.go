@@ -174,7 +174,8 @@ func unknownPasswordSteps(v view.View) (steps []plan.Step) {
 
 // overriddenPasswordNote says why a new password in the inventory has no effect.
 func overriddenPasswordNote(v view.View) []advice.Note {
-	if v.Wanted.RootPassword == "" || v.Wanted.RootPassword == v.WantedRootPassword() {
+	inUse := v.WantedRootPassword()
+	if v.Wanted.RootPassword == "" || inUse == "" || inUse == v.Wanted.RootPassword {
 		return nil
 	}
 	return advice.NewNotes(varname.RootPassword + " is not applied, because the environment has another password. " +
