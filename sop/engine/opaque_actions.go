@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,10 +155,11 @@ type sharedLease struct{ clientv3.Lease }
 
 func (sharedLease) Close() error { return nil }
 
-// awaitEarlierCommand lets a command wait for one of an interrupted run. It then observes the scope again.
+// awaitEarlierCommand lets an action wait for the command of an interrupted run, of any admin host. It then
+// observes the scope again.
 func (r *run) awaitEarlierCommand(ctx context.Context, scope view.Scope, a plan.Act) error {
-	if plan.KindOf(a) != plan.ActCommand {
-		return nil
+	if mayMeet, err := r.mayMeetCommand(ctx, a); err != nil || !mayMeet {
+		return err
 	}
 	began := r.observer.Now()
 	err := r.awaitCommands(ctx, r.view, plan.HostOfAct(a))
@@ -167,15 +169,45 @@ func (r *run) awaitEarlierCommand(ctx context.Context, scope view.Scope, a plan.
 	return r.look(ctx, scope)
 }
 
+// mayMeetCommand reports whether an action is a command, or needs the data of a stopped member on a host that has
+// ever run one.
+func (r *run) mayMeetCommand(ctx context.Context, a plan.Act) (bool, error) {
+	name := plan.HostOfAct(a)
+	if plan.KindOf(a) == plan.ActCommand {
+		return true, nil
+	}
+	if name == "" || !usesMemberData(r.view, a) || view.ReportOn(r.view, name).Answers() {
+		return false, nil
+	}
+	facts, err := r.observer.QueryHost(ctx, r.view, name, host.Question{Globs: []string{host.CommandLog}})
+	if err != nil { // the action reports a host that does not answer
+		return false, ctx.Err()
+	}
+	return len(facts.Globs[host.CommandLog]) > 0, nil
+}
+
+// usesMemberData reports whether an action starts etcd, or changes its data directory.
+func usesMemberData(v view.View, a plan.Act) bool {
+	dataDir := v.Spec(plan.HostOfAct(a)).DataDir
+	return plan.TraitsOfAction(a).StartsEtcd || slices.ContainsFunc(plan.ChangedPaths(a, v), func(changed string) bool {
+		return changed != "" && view.IsWithin(changed, dataDir)
+	})
+}
+
 // awaitCommands returns when no command runs on a host.
 func (w waiter) awaitCommands(ctx context.Context, v view.View, name string) error {
 	ctx, stop := context.WithTimeout(ctx, w.observer.Deadlines[plan.Installing])
 	defer stop()
+	stillRuns := "an earlier command still runs on " + name + "; its output is in " + host.CommandLog
 	report := time.AfterFunc(waitRecordInterval, func() {
-		_ = w.record(journal.Record{State: journal.Waiting, Host: name, Detail: "an earlier command still runs on " + name})
+		_ = w.record(journal.Record{State: journal.Waiting, Host: name, Detail: stillRuns})
 	})
 	defer report.Stop()
-	return ApplyOnHost(ctx, w.observer, name, host.Command{}, v)
+	err := ApplyOnHost(ctx, w.observer, name, host.Command{}, v)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return errors.New(stillRuns + ". Wait for it or end it, and run the same command again")
+	}
+	return err
 }
 
 // watchQuorumDuring warns at once if the cluster loses its quorum while a command runs, and the run has

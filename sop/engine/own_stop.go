@@ -3,10 +3,16 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -41,7 +47,51 @@ func (ct changeTracker) undoOwnStops(ctx context.Context, v view.View, failed er
 		v, err = ct.rollback.undo(ctx, name, c, v)
 		results = append(results, err)
 	}
-	return v, errors.Join(results...)
+	undone := errors.Join(results...)
+	if outcome := ct.rollback.undoWithoutRecords(ctx, errors.Join(failed, undone)); outcome != "" {
+		return ct.observer.LastObservation(), fmt.Errorf("%w\n%s", failed, outcome)
+	}
+	return v, undone
+}
+
+// undoWithoutRecords is the last resort if the admin host's files cannot be written, as on a full disk. It rolls
+// back the changes whose members are still stopped, and returns the outcome, or "" if there are none.
+func (r rollback) undoWithoutRecords(ctx context.Context, failed error) string {
+	all, err := r.observer.StateDir().Changes()
+	if err != nil || r.observer.Run().Lock.Load() == nil || ctx.Err() != nil {
+		return ""
+	}
+	strict := r.Journal
+	r.setJournal(ignoringErrors(strict))
+	defer r.setJournal(strict)
+	_, isAboutFile := errors.AsType[*fs.PathError](failed)
+	var outcomes []string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		c := all[name]
+		isOwnStop := c.Restarts && c.Procedure == r.procedure.String() && r.observer.Now().Sub(c.Time) <= resumeWindow
+		if !isOwnStop || (!isAboutFile && r.observer.StateDir().RecordChange(name, &c) == nil) {
+			continue
+		}
+		if v, err := r.observer.Observe(ctx, r.scopeOfHost(name)); err != nil || !isLeftStopped(v, name, c) {
+			continue
+		}
+		c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: failed.Error(), Cause: statedir.StepFailed}
+		undone, err := r.undoOnMember(ctx, name, c)
+		if err != nil {
+			outcomes = append(outcomes, fmt.Sprintf("etcd on %s could not be started again: %v", name, err))
+			continue
+		}
+		r.forget(name)
+		_ = r.observer.StateDir().RecordChange(name, nil) // the next run finds the member running
+		outcomes = append(outcomes, undone.text)
+	}
+	return strings.Join(outcomes, "\n")
+}
+
+func (r *Runner) setJournal(j journal.Journal) {
+	r.journalLock.Acquire()
+	defer r.journalLock.Release()
+	r.Journal = j
 }
 
 // isLeftStopped reports whether a run has stopped a member for a change, and has not started it again.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
@@ -56,6 +57,8 @@ type Parts interface {
 	Warn(text string) error
 	// Note journals a line that only informs.
 	Note(text string) error
+	// Leave adds work for the user to the last lines.
+	Leave(work ...advice.Note)
 }
 
 // A partOf links the Runner of a part to the run of its Sequence.
@@ -155,10 +158,20 @@ func (r *run) beginSequence(ctx context.Context) error {
 	if err := r.confirm(); err != nil {
 		return err
 	}
-	if err := r.lock(ctx); err != nil || !isGuarded {
+	if err := r.lockSequence(ctx); err != nil || !isGuarded {
 		return err
 	}
 	return r.replan(ctx)
+}
+
+// lockSequence takes the lock. Unlike that of a procedure, it does not accept a cluster that is not the recorded
+// one, because an outline may lack that safeguard. The first part that has it decides.
+func (r *run) lockSequence(ctx context.Context) error {
+	if guard.ClusterIDAsRecorded().Holds(r.view) == nil {
+		return r.lock(ctx)
+	}
+	waiting := func(why string) { _ = r.record(journal.Record{State: journal.Waiting, Detail: why}) }
+	return lockRefusal(r.locker().acquire(ctx, r.plan, r.view, waiting))
 }
 
 // A partRunner implements Parts.
@@ -199,16 +212,21 @@ func (p *partRunner) CleanUp(ctx context.Context, part plan.Procedure) error {
 	r := p.newRunner()
 	r.part.isCleanUp = true
 	r.NotAfter = time.Time{}
-	r.Journal = journal.JournalFunc(func(rec journal.Record) error {
-		err := p.whole.Journal.Append(rec)
-		if errors.Is(err, plan.ErrInterrupted) { // the terminal is gone, and the file has the record
-			return nil
-		}
-		return err
-	})
+	r.Journal = ignoringErrors(r.Journal)
 	_, err := p.run(context.WithoutCancel(ctx), r, part)
 	return err
 }
+
+// ignoringErrors is the journal for what must be done although the terminal is gone, or the disk is full.
+func ignoringErrors(j journal.Journal) journal.Journal {
+	return journal.JournalFunc(func(rec journal.Record) error {
+		_ = j.Append(rec)
+		return nil
+	})
+}
+
+// Leave implements Parts.
+func (p *partRunner) Leave(work ...advice.Note) { p.followUps = append(p.followUps, work...) }
 
 // Warn implements Parts.
 func (p *partRunner) Warn(text string) error { return p.whole.warn(text) }

@@ -276,6 +276,9 @@ func (a Systemctl) String() string {
 	return fmt.Sprintf("systemctl %s %s", a.Verb, a.Unit)
 }
 
+// CommandLog has the output of each Command, and is locked while one runs.
+const CommandLog = "/var/log/etcdrill-command.log"
+
 // LockPath is the lock file of Claim.
 const LockPath = "/run/etcdrill.lock"
 

@@ -47,9 +47,10 @@
 //	repeat-step   run the step that was under way again, although it is marked with Once
 //	skip-step     take that step as done
 //	start-over    forget the record, and begin at the first step
-//	abandon       forget the record, and run only the steps of Finally
+//	abandon       forget the record, and run only the steps of Finally; give the run's own arguments
+//	forget        delete the record, and take no step
 //
-// The last two first start a member that the runbook has left stopped.
+// Starting over and abandoning first start a member that the runbook has left stopped.
 //
 // # Rehearsals
 //

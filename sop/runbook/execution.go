@@ -42,6 +42,7 @@ type execution struct {
 	isSaved bool              // the file is the record of this list
 	// leftStopped is the host whose member a run has left stopped that is now given up.
 	leftStopped string
+	leftToUser  []advice.Note // what a run that is given up leaves undone
 
 	forecasts  map[*Step]forecast // of the later built-in procedures
 	withOthers view.View          // has the hosts that only later parts are about; zero if there are none
@@ -79,10 +80,13 @@ func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.Vie
 	if err != nil {
 		return nil, err
 	}
-	if err := e.resume(list, v); err != nil {
+	if err := e.restoreProgress(list); err != nil {
 		return nil, err
 	}
-	if err := checkHosts(list, v); err != nil {
+	if err := e.checkHosts(list, v); err != nil {
+		return nil, err
+	}
+	if err := e.resume(list, v); err != nil {
 		return nil, err
 	}
 	e.list = list
@@ -96,59 +100,25 @@ func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.Vie
 	return e.procedureOf(ctx, e.decisive, e.call.Began)
 }
 
+// listSteps returns the list that this run takes.
 func (e *execution) listSteps(v view.View) (*Runbook, error) {
-	given := &answers{given: maps.Clone(e.record.Answers), began: e.record.Began, view: v, reads: e.reads}
-	if given.given == nil {
-		given.given = map[string][]string{}
+	list, err := e.listWith(e.record, v)
+	e.record.Answers = list.answers.given
+	switch {
+	case e.onlyEnds():
+		return e.listOfEnding(list, err, v)
+	case e.givesUp():
+		return list, e.checkStartOver(list, err, v)
 	}
-	list := &Runbook{book: e.book, call: e.call, answers: given}
-	err := list.fill()
-	e.record.Answers = given.given
-	if e.call.Resume != target.ResumeAbandon {
-		return list, err
-	}
-	abandoned := &Runbook{book: e.book} // nothing may keep a record from being given up
-	if err == nil && e.isSameRun(v) {
-		abandoned.finalSteps = list.finalSteps
-	}
-	return abandoned, nil
+	return list, err
 }
 
-// checkHosts finds the unknown hosts in the steps that remain. A built-in procedure may add the hosts that it names.
-func checkHosts(list *Runbook, v view.View) error {
-	var named []string
-	for _, s := range list.steps {
-		if s.changesMembers() {
-			named = append(named, s.namedHosts()...)
-		}
-	}
-	var mistakes []error
-	check := func(line, name string, needsMember bool) {
-		var mistake error
-		switch {
-		case slices.Contains(named, name):
-		case !isInInventory(v, name):
-			mistake = list.mistakeAt(line, "%s", unknownHost(v, name))
-		case needsMember && !v.IsMemberHost(name):
-			mistake = list.mistakeAt(line, "%s has no member that WhileStopped could stop", name)
-		}
-		if mistake != nil && !slices.Contains(mistakes, mistake) {
-			mistakes = append(mistakes, mistake)
-		}
-	}
-	for _, s := range slices.Concat(list.steps, list.finalSteps) {
-		needsHost := slices.Contains([]stepKind{commandStep, fileStep, rebootStep, stopStep}, s.kind)
-		if !s.isFinished() && (needsHost || (s.kind == waitStep && s.host != "")) {
-			check(s.line, s.host, s.kind == stopStep && !s.isOptional)
-		}
-	}
-	for _, required := range list.requirements {
-		isDue := len(required.later) == 0 || !required.later[0].isFinished()
-		if name := required.observedHost(); name != "" && isDue {
-			check(required.line, name, false)
-		}
-	}
-	return errors.Join(mistakes...)
+// listWith calls the user's function, which gets the answers that a record has.
+func (e *execution) listWith(record statedir.Runbook, v view.View) (*Runbook, error) {
+	given := &answers{given: map[string][]string{}, began: record.Began, view: v, reads: e.reads}
+	maps.Copy(given.given, record.Answers)
+	list := &Runbook{book: e.book, call: e.call, answers: given}
+	return list, list.fill()
 }
 
 // procedureOf returns what the engine runs for a part. A built-in procedure begins now, unless it is continued.
@@ -225,23 +195,26 @@ func (e *execution) RunParts(ctx context.Context, v view.View, parts engine.Part
 	if err := e.checkRecordIsUnchanged(ctx, v); err != nil {
 		return err
 	}
-	if err := e.applyResume(ctx, v); err != nil {
-		return err
+	parts.Leave(e.leftToUser...)
+	failed := e.applyResume(ctx, v)
+	if failed == nil {
+		failed = e.runSteps(ctx)
 	}
-	failed := e.runSteps(ctx)
 	if failed != nil {
 		failed = errors.Join(failed, e.restartAfterFailure(ctx, failed))
 	}
 	if failed == nil || e.hasActed || e.found != nil {
 		if err := e.runFinalSteps(ctx); err != nil {
-			return errors.Join(failed, err)
+			return e.withWayToForget(errors.Join(failed, err))
 		}
+		e.record.IsCleanedUp = true
 	}
 	hasNothingToContinue := e.isSaved && !e.hasProgress()
 	if failed == nil || hasNothingToContinue {
 		return errors.Join(failed, e.forget(ctx))
 	}
-	return failed
+	_ = e.update() // otherwise Finally is taken once more, which is safe
+	return e.withWayToForget(failed)
 }
 
 func (e *execution) runSteps(ctx context.Context) error {
@@ -377,15 +350,30 @@ func (e *execution) runFinalSteps(ctx context.Context) error {
 	for _, p := range e.finalParts() {
 		e.noteChange()
 		p.isRunning = true
-		built, err := e.procedureOf(context.WithoutCancel(ctx), p, e.site.Now())
-		if err == nil {
-			err = e.parts.CleanUp(ctx, built)
-		}
-		if err != nil {
+		if err := e.runFinalStep(ctx, p); err != nil {
 			failures = append(failures, fmt.Errorf("a step of Finally has failed: %w", err))
 		}
 	}
 	return errors.Join(failures...)
+}
+
+// runFinalStep calls a function on the admin host itself if the engine does not get that far. The function needs
+// neither the site nor the records, which may be why the run has failed.
+func (e *execution) runFinalStep(ctx context.Context, p *part) error {
+	s := p.steps[0]
+	built, err := e.procedureOf(context.WithoutCancel(ctx), p, e.site.Now())
+	if err == nil {
+		err = e.parts.CleanUp(ctx, built)
+	}
+	switch {
+	case err == nil, s.isFinished():
+		return nil
+	case s.kind == localFunctionStep && !s.isBegun():
+		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
+		defer stop()
+		return s.action(e).(plan.Call).Func(ctx, e.first)
+	}
+	return err
 }
 
 // noteChange keeps conditions from relying on what was read before.

@@ -122,6 +122,8 @@ func mayLift(earlier, later *Step, refusal *plan.Refusal) bool {
 		return createsMembers || (earlier.changesMembers() && slices.ContainsFunc(later.namedHosts(), isNamed))
 	case safeguard.Reachable:
 		return isOwnCode || earlier.kind == rebootStep || !slices.Contains(later.namedHosts(), refusal.Host)
+	case safeguard.RememberedCluster:
+		return earlier.changesMembers()
 	case safeguard.KnownVersion:
 		isAboutMember := refusal.Host != "" // and not about the argument
 		return isAboutMember && (isOwnCode || earlier.changesMembers())

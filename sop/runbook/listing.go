@@ -21,6 +21,8 @@ type definition struct {
 	target  sop.Target
 	calls   []string // the procedures that it runs
 	mistake error    // one that keeps it from being registered
+	// hasFinally is set if it lists a step of Finally for some made-up values.
+	hasFinally bool
 }
 
 // A sample makes up the answers for a listing without a cluster.
@@ -38,6 +40,7 @@ func (d *definition) declare() {
 	for _, isYes := range []bool{false, true} {
 		r := &Runbook{book: d, sample: &sample{isYes: isYes}}
 		_ = r.fill()
+		d.hasFinally = d.hasFinally || len(r.finalSteps) > 0
 		for _, s := range slices.Concat(r.steps, r.finalSteps) {
 			d.declareStep(s)
 		}
@@ -80,7 +83,7 @@ func (d *definition) build(call target.Call) (plan.Procedure, error) {
 // validName matches the ID of a step and the name of a check.
 var validName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
-// A usageError is a mistake in a runbook, or a rejected argument.
+// A usageError is a rejected argument.
 type usageError struct{ text string }
 
 func (e usageError) Error() string        { return e.text }
@@ -108,7 +111,24 @@ func (r *Runbook) fill() (err error) {
 
 // mistakeAt returns the error for a mistake in a line of the user's code.
 func (r *Runbook) mistakeAt(line, format string, args ...any) error {
-	return usageError{fmt.Sprintf("%s: mistake in runbook %s: %s", line, r.book.target.Name, fmt.Sprintf(format, args...))}
+	return mistake{line: line, book: r.book.target.Name, problem: fmt.Sprintf(format, args...)}
+}
+
+// A mistake is an error in a line of the user's code.
+type mistake struct{ line, book, problem string }
+
+func (m mistake) Error() string {
+	return fmt.Sprintf("%s: mistake in runbook %s: %s", m.line, m.book, m.problem)
+}
+
+func (m mistake) Is(target error) bool { return target == plan.ErrUsage }
+
+// problemOf returns what is wrong with a list, and does not blame the code.
+func problemOf(err error) string {
+	if m, isMistake := errors.AsType[mistake](err); isMistake {
+		return m.problem
+	}
+	return err.Error()
 }
 
 func (r *Runbook) mistakeHere(format string, args ...any) error {

@@ -22,6 +22,7 @@ type marker struct {
 	Version int       `json:"version"`
 	Cluster string    `json:"cluster"` // a restored snapshot can have the marker of another
 	Call    string    `json:"call"`
+	Words   string    `json:"words,omitempty"` // Call, quoted for a shell
 	Began   time.Time `json:"began"`
 	Admin   string    `json:"admin"` // user@host
 	Record  string    `json:"record"`
@@ -35,6 +36,7 @@ func (e *execution) ownMarker() marker {
 		Version: statedir.RunbookVersion,
 		Cluster: e.record.Cluster,
 		Call:    e.record.Call,
+		Words:   e.words(),
 		Began:   e.record.Began,
 		Admin:   e.site.Self.User + "@" + e.site.Self.Host,
 		Record:  record,
@@ -95,7 +97,7 @@ func (e *execution) mark(ctx context.Context, v view.View) error {
 
 // unmark deletes the marker, unless it is that of another admin host's run which has replaced the one here.
 func (e *execution) unmark(ctx context.Context) error {
-	isTakenOver := !e.isSaved && e.found != nil && e.marker != nil && !e.isOwn(*e.marker)
+	isTakenOver := !e.isSaved && e.found != nil && e.found.Call != "" && e.marker != nil && !e.isOwn(*e.marker)
 	if isTakenOver || (!e.isSaved && e.marker == nil) {
 		return nil
 	}

@@ -183,7 +183,7 @@ func (o *outline) addProcedure(p *part) (hasNothingToDo bool) {
 // isCertain reports whether the refusal of a later step must keep the run from beginning. It never keeps a step
 // that is under way from being finished, or a run from being abandoned.
 func (o *outline) isCertain(s *Step, refusal *plan.Refusal) bool {
-	if slices.ContainsFunc(o.e.list.steps, (*Step).isBegun) || o.e.call.Resume == target.ResumeAbandon {
+	if slices.ContainsFunc(o.e.list.steps, (*Step).isBegun) || o.e.onlyEnds() {
 		return false
 	}
 	return !slices.ContainsFunc(o.earlier, func(earlier *Step) bool { return mayLift(earlier, s, refusal) })
@@ -348,14 +348,20 @@ func (e *execution) addConsent(pl *plan.Plan, v view.View) {
 
 // addNotes says what becomes of an earlier run.
 func (e *execution) addNotes(pl *plan.Plan, v view.View) {
+	plan.Warn(pl, v, e.leftToUser...)
 	if e.found == nil {
 		return
 	}
+	if added := e.newMembers(v); e.isSaved && len(added) > 0 {
+		plan.Warn(pl, v, advice.Notef("the list has no steps for the members that were added since it began: %s", plan.JoinFirstFew(added)))
+	}
 	done := len(slices.DeleteFunc(slices.Clone(e.list.steps), isUnfinished))
-	began := e.found.Began.Local().Format(time.DateTime)
+	began := e.earlier().Began.Local().Format(time.DateTime)
 	note := fmt.Sprintf("this continues the run that began at %s: %d of %d steps are done", began, done, len(e.list.steps))
 	if e.givesUp() {
-		verb := map[string]string{target.ResumeStartOver: "starts over", target.ResumeAbandon: "abandons"}[e.call.Resume]
+		verb := map[string]string{
+			target.ResumeStartOver: "starts over", target.ResumeAbandon: "abandons", target.ResumeForget: "forgets",
+		}[e.call.Resume]
 		note = fmt.Sprintf("this %s the run that began at %s; what that has done stays as it is", verb, began)
 	}
 	if stopped := cmp.Or(e.leftStopped, e.stoppedHost()); stopped != "" {

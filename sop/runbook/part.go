@@ -205,7 +205,8 @@ func (p *part) planStep(s *Step) plan.Step {
 	}
 	tracker := plan.Tracker{IsUrgent: s.isOnce, Timeout: s.timeout}
 	tracker.Begin = func(ctx context.Context, v view.View) error {
-		if p.isFinal {
+		if p.isFinal { // the record does not have its progress
+			s.progress.State = statedir.StepBegun
 			return nil
 		}
 		return e.begin(ctx, s, v)
@@ -213,6 +214,9 @@ func (p *part) planStep(s *Step) plan.Step {
 	tracker.Succeed = func() error {
 		s.progress.State = statedir.StepDone
 		e.noteChange()
+		if p.isFinal {
+			return nil
+		}
 		return e.update()
 	}
 	switch s.kind {

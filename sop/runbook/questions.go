@@ -25,6 +25,8 @@ type answers struct {
 	reads *reader
 }
 
+const membersQuestion = "members"
+
 var sampleHosts = []string{"host1", "host2", "host3"}
 
 // ask returns the recorded answer to a question, or finds and records it. An error ends the listing.
@@ -47,7 +49,7 @@ func (r *Runbook) ask(question string, madeUp []string, find func(v view.View) (
 //
 // Like every question, it is answered before the first step, and a run that continues gets the same answer.
 func (r *Runbook) Members() []string {
-	return r.ask("members", sampleHosts, func(v view.View) (hosts []string, _ error) {
+	return r.ask(membersQuestion, sampleHosts, func(v view.View) (hosts []string, _ error) {
 		if !v.Exists() {
 			return nil, guard.RefuseNoCluster(v, advice.Say("to diagnose the cluster: %s", advice.Status()))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -19,42 +20,42 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// maxBreak is how long a record is trusted without a question. The backup that it has as done gets old,
-// and so do its answers.
-const maxBreak = 24 * time.Hour
-
-// givesUp reports whether the user has asked to forget the earlier run.
-func (e *execution) givesUp() bool {
-	return e.call.Resume == target.ResumeStartOver || e.call.Resume == target.ResumeAbandon
-}
-
 // readRecord decides which record this run works with: that of an earlier run, or a new one.
 func (e *execution) readRecord(ctx context.Context, v view.View) (err error) {
 	var unreadable error
 	if e.found, unreadable = e.site.StateDir().ReadRunbook(e.name()); unreadable != nil {
-		if !e.givesUp() {
-			return e.refuse(unreadable.Error(), waysToGiveUp)
-		}
 		e.found = &statedir.Runbook{}
 	}
 	if e.marker, err = e.readMarker(ctx, v); err != nil {
 		return err
 	}
 	e.record = statedir.Runbook{Call: e.call.Title, Command: e.commandLine(), Began: e.call.Began}
-	if !e.givesUp() {
-		err = e.whyNotContinue(v)
-	}
 	switch {
-	case err != nil || e.found == nil:
-	case !e.givesUp():
-		e.record, e.isSaved = *e.found, true
-	case e.call.Resume == target.ResumeAbandon && e.isSameRun(v): // for Finally
-		e.record.Answers, e.record.Began = e.found.Answers, e.found.Began
-	}
-	if e.found != nil && e.givesUp() && e.isSameCluster(v) && canBeStarted(v, e.found.Stopped) {
-		e.leftStopped = e.found.Stopped
+	case e.givesUp():
+		e.prepareToGiveUp(v)
+	case unreadable != nil:
+		return e.refuse(unreadable.Error(), e.waysToGiveUp())
+	default:
+		if err = e.whyNotContinue(v); err == nil && e.found != nil {
+			e.record, e.isSaved = *e.found, true
+		}
 	}
 	return err
+}
+
+func (e *execution) prepareToGiveUp(v view.View) {
+	earlier := e.earlier()
+	if e.onlyEnds() && earlier.Call == e.call.Title { // for Finally
+		e.record.Answers = earlier.Answers
+		e.record.Began = earlier.Began
+	}
+	switch stopped := earlier.Stopped; {
+	case !e.isSameCluster(v), !canBeStarted(v, stopped):
+	case e.call.Resume != target.ResumeForget:
+		e.leftStopped = stopped
+	case !view.MemberStateOn(v, stopped).Alive:
+		e.leave("that run has left etcd stopped on " + stopped + "; status says how to repair it")
+	}
 }
 
 // canBeStarted is false if the member was removed, or its host is down. Neither may keep a run from being given up.
@@ -62,17 +63,10 @@ func canBeStarted(v view.View, name string) bool {
 	return v.IsMemberHost(name) && v.HostOrZero(name).Reachable()
 }
 
-func (e *execution) isSameRun(v view.View) bool {
-	return e.found != nil && e.found.Call == e.call.Title && e.isSameCluster(v)
-}
-
 // isSameCluster reports whether the record is of this cluster, or of the one that the runbook is replacing with it.
 func (e *execution) isSameCluster(v view.View) bool {
-	replacesCluster := func(s statedir.RunbookStep) bool {
-		isReplacement := s.ID == string(advice.TargetRestore) || s.ID == string(advice.TargetCreateCluster)
-		return isReplacement && s.State == statedir.StepBegun
-	}
-	return e.found.Cluster == clusterOf(v) || slices.ContainsFunc(e.found.Steps, replacesCluster)
+	earlier := e.earlier()
+	return earlier.Cluster == clusterOf(v) || earlier.IsReplacingCluster()
 }
 
 func clusterOf(v view.View) string {
@@ -90,66 +84,84 @@ func (e *execution) whyNotContinue(v view.View) error {
 		return e.refuse(
 			fmt.Sprintf("%s began %s at %s, and it is still running or was interrupted; only that admin host has its record",
 				e.marker.Admin, e.marker.Call, formatTime(e.marker.Began)),
-			"let it finish there. If that is not possible, "+waysToGiveUp)
+			advice.Say("let it finish there. If that is not possible, ").Join(e.waysToGiveUp()))
 	case e.found == nil && e.call.Resume != "":
 		return e.refuse("-resume="+e.call.Resume+" needs an unfinished run, and this admin host has no record of one",
-			"check the inventory; to begin at the first step, leave out -resume")
+			advice.Say("check the inventory; to begin at the first step, leave out -resume"))
 	case e.found == nil:
 		return nil
 	case !e.isSameCluster(v):
 		return e.refuse(fmt.Sprintf("the unfinished run of %s was on cluster %s, and this is cluster %s",
-			e.found.Call, e.found.Cluster, clusterOf(v)), waysToGiveUp)
+			e.found.Call, e.found.Cluster, clusterOf(v)), e.waysOnOtherCluster(v))
 	case e.found.Call != e.call.Title:
 		return e.refuse("a run with other arguments is unfinished: "+e.found.Call,
-			"finish it with %s, or add -resume=abandon to that command", advice.Shell(e.found.Command))
+			advice.Say("finish it with %s; ", advice.Shell(e.found.Command)).Join(e.wayToAbandon()))
 	case isMarkedByOther, e.hasLostMarker(v):
 		return e.refuse("another admin host has started over or abandoned the unfinished run, so the record here is outdated",
-			waysToGiveUp)
-	case e.site.Now().Sub(e.found.Updated) > maxBreak && e.call.Resume == "":
-		return e.refuse("the unfinished run made its last step at "+formatTime(e.found.Updated)+
-			", so its backups and its answers about the cluster may be outdated",
-			"to go on all the same, add -resume=continue; "+waysToGiveUp)
+			e.waysToGiveUp())
 	}
 	return nil
 }
 
-const waysToGiveUp = "to begin at the first step, add -resume=start-over; to only forget that run, add -resume=abandon"
+// waysOnOtherCluster does not offer to begin on a cluster that nobody has accepted.
+func (e *execution) waysOnOtherCluster(v view.View) advice.Text {
+	if guard.ClusterIDAsRecorded().Holds(v) != nil {
+		return advice.Say("check that this is the right inventory; ").Join(e.wayToAbandon())
+	}
+	return e.waysToGiveUp()
+}
 
 func formatTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
 
 // refuse names a member that the earlier run has left stopped, because a refused run does not start it.
-func (e *execution) refuse(found, hint string, commands ...advice.Command) error {
-	spec := plan.Refusal{Safeguard: safeguard.RunbookRecord, Found: found, Hint: advice.Say(hint, commands...)}
-	hasStopped := e.found != nil && e.found.Stopped != "" && e.isSameCluster(e.first)
-	if hasStopped && !view.MemberStateOn(e.first, e.found.Stopped).Alive {
-		spec.Found += ". That run has left etcd stopped on " + e.found.Stopped + ", and each of these ways starts it"
+func (e *execution) refuse(found string, hint advice.Text) error {
+	refusal := &plan.Refusal{Safeguard: safeguard.RunbookRecord, Found: found, Hint: hint}
+	stopped := e.earlier().Stopped
+	if e.isSameCluster(e.first) && canBeStarted(e.first, stopped) && !view.MemberStateOn(e.first, stopped).Alive {
+		refusal.Found += ". That run has left etcd stopped on " + stopped + ", and continuing or abandoning it starts the member"
 	}
-	return &spec
+	return refusal
 }
 
 // commandLine is the command that continues this run.
-func (e *execution) commandLine() string {
+func (e *execution) commandLine() string { return e.first.Caller().Prefix + e.words() }
+
+// words are the name, the arguments and the runbook's own options, quoted for a shell.
+func (e *execution) words() string {
 	words := append([]string{e.name()}, e.call.Args...)
 	for _, name := range slices.Sorted(maps.Keys(e.call.Options)) {
 		words = append(words, "-"+name+"="+e.call.Options[name])
 	}
-	return e.first.Caller().Prefix + command.Quoted(words...)
+	return command.Quoted(words...)
 }
 
-// resume gives the steps their progress from the record.
-func (e *execution) resume(list *Runbook, v view.View) error {
+// restoreProgress gives the steps their progress from the record.
+func (e *execution) restoreProgress(list *Runbook) error {
 	if !e.isSaved {
 		return nil
 	}
 	if difference := firstDifference(e.record.Steps, list.steps); difference != "" {
 		return e.refuse("the list of steps has changed since the unfinished run: "+difference,
-			"put the code back, and run the same command again; or, "+waysToGiveUp)
+			advice.Say("put the code back, and run the same command again; or, ").Join(e.waysToGiveUp()))
 	}
 	for i, s := range list.steps {
 		s.progress = e.record.Steps[i].StepProgress
 	}
+	return nil
+}
+
+// resume decides where a run that has a record goes on.
+func (e *execution) resume(list *Runbook, v view.View) error {
+	if !e.isSaved {
+		return nil
+	}
 	if err := e.resumeBegunStep(list); err != nil {
 		return err
+	}
+	if e.site.Now().Sub(e.found.Updated) > view.MaxRunbookBreak && e.call.Resume == "" {
+		return e.refuse("the unfinished run made its last step at "+formatTime(e.found.Updated)+
+			", so its backups and its answers about the cluster may be outdated",
+			advice.Say("to go on all the same, add -resume=continue; ").Join(e.waysToGiveUp()))
 	}
 	e.list = list
 	if block := e.openBlock(); block != nil && !block.isRebooting(v) {
@@ -177,7 +189,7 @@ func (e *execution) checkOnceInBlocks() error {
 		beginsAgain := p.isBlock() && !p.steps[0].isBegun() && slices.ContainsFunc(p.steps, isDoneOnce)
 		if beginsAgain && e.call.Resume == "" {
 			return e.refuse("etcd on "+p.steps[0].host+" has run since a step with Once, which is not repeated",
-				"if the result of that step is still valid, add -resume=continue; "+waysToGiveUp)
+				advice.Say("if the result of that step is still valid, add -resume=continue; ").Join(e.waysToGiveUp()))
 		}
 	}
 	return nil
@@ -213,13 +225,13 @@ func (e *execution) resumeBegunStep(list *Runbook) error {
 	}
 	switch {
 	case e.call.Resume == target.ResumeSkipStep && begun == nil:
-		return e.refuse("-resume=skip-step needs a step that was under way, and there is none", "leave out -resume")
+		return e.refuse("-resume=skip-step needs a step that was under way, and there is none", advice.Say("leave out -resume"))
 	case e.call.Resume == target.ResumeSkipStep:
 		begun.progress.State = statedir.StepSkipped
 	case begun != nil && begun.isOnce && e.call.Resume != target.ResumeRepeatStep:
 		return e.refuse(
 			fmt.Sprintf("step %q (%s) was under way when the last run ended, and must not run twice", begun.describe(), begun.line),
-			"find out whether it has done its work. If so, add -resume=skip-step; if not, add -resume=repeat-step")
+			advice.Say("find out whether it has done its work. If so, add -resume=skip-step; if not, add -resume=repeat-step"))
 	}
 	return nil
 }
@@ -265,6 +277,7 @@ func (e *execution) begin(ctx context.Context, s *Step, v view.View) error {
 		s.progress.BootID = v.HostOrZero(s.host).Facts.BootID
 	}
 	e.noteChange()
+	e.record.IsCleanedUp = false
 	if err := e.save(); err != nil {
 		s.progress = before
 		return err
@@ -293,6 +306,13 @@ func (e *execution) save() error {
 	for _, s := range e.list.steps {
 		e.record.Steps = append(e.record.Steps, s.recorded())
 	}
+	e.record.Finally = nil
+	for _, s := range e.list.finalSteps {
+		step := s.recorded()
+		step.StepProgress = statedir.StepProgress{}
+		e.record.Finally = append(e.record.Finally, step)
+	}
+	e.record.Hosts, e.record.Members = e.hostsInUse(e.site.LastObservation())
 	err := e.site.StateDir().WriteRunbook(e.name(), e.record)
 	e.isSaved = e.isSaved || err == nil
 	return err

@@ -139,6 +139,7 @@ func (s *Step) recorded() statedir.RunbookStep {
 		Host:         s.host,
 		Digest:       plan.Digest(s.details),
 		Title:        s.describe(),
+		IsOnce:       s.isOnce,
 		StepProgress: s.progress,
 	}
 }

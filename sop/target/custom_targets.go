@@ -78,9 +78,9 @@ func customFlags(c Custom) (own []Flag) {
 
 func resume() Flag {
 	return choice("resume", ResumeContinue, ResumeRepeatStep, ResumeSkipStep,
-		ResumeStartOver, ResumeAbandon).
+		ResumeStartOver, ResumeAbandon, ResumeForget).
 		about("what to do with an unfinished run, if it does not continue by itself: " +
-			"continue, repeat-step, skip-step, start-over or abandon")
+			"continue, repeat-step, skip-step, start-over, abandon or forget")
 }
 
 func customCall(c Custom, b Builder) Call {

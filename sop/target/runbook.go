@@ -24,6 +24,7 @@ const (
 	ResumeSkipStep   = "skip-step"
 	ResumeStartOver  = "start-over"
 	ResumeAbandon    = "abandon"
+	ResumeForget     = "forget"
 )
 
 // EnvRehearsal is set for the commands of a rehearsal. It counts only in a lab. Its value is the Answers of

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/labcommand"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -29,8 +30,12 @@ func runCommand(ctx context.Context, socket, name string, args []string) error {
 		_, err := lab.Host(name).Look(ctx, host.Question{})
 		return err
 	}
-	if err := reach(); err != nil || len(args) == 0 { // here, no command outlives its caller
+	if err := reach(); err != nil {
 		return err
+	}
+	log := filepath.Join(lab.Root(name), host.CommandLog)
+	if len(args) == 0 {
+		return awaitUnlocked(ctx, log)
 	}
 	dir, err := os.MkdirTemp(lab.Info().Dir, "command-")
 	if err != nil {
@@ -41,7 +46,6 @@ func runCommand(ctx context.Context, socket, name string, args []string) error {
 	if err != nil {
 		return err
 	}
-	log := filepath.Join(lab.Root(name), commandLog)
 	earlier, _ := os.ReadFile(log) // there may be none
 	status, err := tools.runAsRoot(ctx, name, args)
 	failure := &host.Failure{Host: name, Act: host.Command{Args: args}.String(), Err: err}
@@ -60,8 +64,26 @@ func runCommand(ctx context.Context, socket, name string, args []string) error {
 	return failure
 }
 
-// commandLog is where host.Command keeps the output.
-const commandLog = "/var/log/etcdrill-command.log"
+// awaitUnlocked waits for the lock on a command's log. Here a command is killed with its caller, so only a
+// script that stands in for one holds that lock.
+func awaitUnlocked(ctx context.Context, log string) error {
+	f, err := os.Open(log)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for {
+		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
+			return err
+		}
+		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
 
 func installForCommand(ctx context.Context, dir string, lab *embedded.Lab) (*Installed, error) {
 	const program = "libexec/etcdrill"
@@ -80,7 +102,7 @@ func installForCommand(ctx context.Context, dir string, lab *embedded.Lab) (*Ins
 
 // runAsRoot returns the exit status of a program. It kills the program when ctx ends.
 func (i *Installed) runAsRoot(ctx context.Context, name string, args []string) (int, error) {
-	argv := slices.Concat([]string{"bash", "--norc", "-c", `cd / && exec -- "$@" >>` + commandLog + " 2>&1", "bash"}, args)
+	argv := slices.Concat([]string{"bash", "--norc", "-c", `cd / && exec -- "$@" >>` + host.CommandLog + " 2>&1", "bash"}, args)
 	p, err := i.lab.Confine(ctx, i.Confined(name, root, argv...), nil, nil, nil)
 	if err != nil {
 		return 0, err

@@ -132,13 +132,10 @@ func callOf(a host.Act) ([]string, error) {
 	case host.Note:
 		return []string{"note"}, nil
 	case host.Command:
-		return append([]string{"run_command", commandLog}, a.Args...), nil
+		return append([]string{"run_command", host.CommandLog}, a.Args...), nil
 	}
 	return nil, errNoAct
 }
-
-// commandLog has the output of each host.Command, and is locked while one runs.
-const commandLog = "/var/log/etcdrill-command.log"
 
 // statusSignaled is the status of run_command if a signal has ended the program.
 const statusSignaled = 128

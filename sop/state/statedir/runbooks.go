@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -33,6 +35,12 @@ type Runbook struct {
 	Answers map[string][]string `json:"answers,omitempty"` // by question
 	Review  Review              `json:"review,omitzero"`
 	Steps   []RunbookStep       `json:"steps"`
+	Finally []RunbookStep       `json:"finally,omitempty"` // without their progress
+	// IsCleanedUp is set if all steps of Finally were taken after the last other step began.
+	IsCleanedUp bool `json:"cleaned_up,omitempty"`
+	// Hosts are those that the remaining steps need in the inventory, and Members those that they need a member on.
+	Hosts   []string `json:"hosts,omitempty"`
+	Members []string `json:"members,omitempty"`
 }
 
 // A Review has the digests with which a runbook began.
@@ -47,6 +55,7 @@ type RunbookStep struct {
 	Host   string `json:"host,omitempty"`
 	Digest string `json:"digest"`
 	Title  string `json:"title"`
+	IsOnce bool   `json:"once,omitempty"`
 	StepProgress
 }
 
@@ -55,6 +64,7 @@ type StepProgress struct {
 	State  StepState `json:"state,omitempty"`
 	Began  time.Time `json:"began,omitzero"`
 	BootID string    `json:"boot_id,omitempty"` // of a host before its reboot
+	Output string    `json:"output,omitempty"`  // of a command, if the runbook uses it; it may be a secret
 }
 
 // A StepState is the state of a step of a runbook.
@@ -133,10 +143,30 @@ func (d Dir) UnfinishedRunbooks() (all []view.UnfinishedRunbook) {
 		case r != nil: // it may have ended just now
 			all = append(all, view.UnfinishedRunbook{
 				Call: r.Call, Command: r.Command, Updated: r.Updated, Next: r.nextStep(), Stopped: r.Stopped,
+				Cluster: r.clusterInUse(), Hosts: r.Hosts, Members: r.Members, NeedsDecision: r.needsDecision(),
 			})
 		}
 	}
 	return all
+}
+
+// IsReplacingCluster reports whether a step is under way that gives the site another cluster ID.
+func (r Runbook) IsReplacingCluster() bool {
+	return slices.ContainsFunc(r.Steps, func(s RunbookStep) bool {
+		isReplacement := s.ID == string(advice.TargetRestore) || s.ID == string(advice.TargetCreateCluster)
+		return isReplacement && s.State == StepBegun
+	})
+}
+
+func (r Runbook) clusterInUse() string {
+	if r.IsReplacingCluster() {
+		return ""
+	}
+	return r.Cluster
+}
+
+func (r Runbook) needsDecision() bool {
+	return slices.ContainsFunc(r.Steps, func(s RunbookStep) bool { return s.IsOnce && s.State == StepBegun })
 }
 
 // nextStep returns the title of the step that was under way, or else of the first that remains.
