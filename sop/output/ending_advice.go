@@ -137,6 +137,8 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return "Go on:   " + status + "\nLater:   " + o.Command + "   # when the cause is removed\n"
 	case errors.Is(o.Err, plan.ErrUsage) && !refused && !o.Result.Changed:
 		return "" // the same command would have the same mistake
+	case refused && r.Safeguard == safeguard.RunbookRecord:
+		return "" // its hint has the commands that work
 	case o.Err != nil && obstacle == nil:
 		return "Go on:   " + o.Command + "\n"
 	}

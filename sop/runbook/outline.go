@@ -46,7 +46,7 @@ func (e *execution) Plan(v view.View) (pl plan.Plan, _ error) {
 	}
 	for _, p := range e.remainingParts() {
 		planned, isPlanned := planAhead(p, v)
-		if !isPlanned {
+		if !isPlanned && len(p.unfinished()) > 0 {
 			planned.Stages = laterStages(p)
 		}
 		pl.Stages = append(pl.Stages, planned.Stages...)
