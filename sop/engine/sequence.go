@@ -29,6 +29,8 @@ type Sequence interface {
 	// FirstDigest returns the digest with which the unfinished run began. It is empty if there is none, or if
 	// that review does not cover what remains.
 	FirstDigest(v view.View) string
+	// Redact returns a text without the secrets that the parts have learned.
+	Redact(text string) string
 	// HasStoppedMember reports whether an earlier run has left a member stopped. No safeguard of a later part
 	// may then keep the run from beginning.
 	HasStoppedMember() bool
@@ -115,6 +117,11 @@ func (r *Runner) openRun(ctx context.Context, p plan.Procedure) (*run, error) {
 // doSequence is Do for a Sequence.
 func (r *Runner) doSequence(ctx context.Context, p plan.Procedure) (Result, error) {
 	began := r.Site.Now()
+	sequence, _ := plan.ProcedureAs[Sequence](p) // Do has found it
+	r.InitState()
+	plain := r.Journal
+	r.setJournal(redactingJournal{plain, sequence.Redact})
+	defer r.setJournal(plain)
 	run, err := r.openRun(ctx, p)
 	defer func() { releaseLock(ctx, r.Site.Observer().During(r.latest)) }() // the last part has it
 	if err == nil {
@@ -129,7 +136,7 @@ func (r *Runner) doSequence(ctx context.Context, p plan.Procedure) (Result, erro
 	run.result.Took = r.Site.Now().Sub(began)
 	run.result.Changed = r.changed.Load()
 	if err != nil {
-		return run.result, run.recordFailure(err)
+		return run.result, run.recordFailure(redactError(err, sequence.Redact))
 	}
 	return run.result, run.record(end)
 }

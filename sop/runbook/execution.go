@@ -31,10 +31,11 @@ type execution struct {
 	call target.Call
 	twinSettings
 
-	site  *observe.Observer
-	reads *reader
-	list  *Runbook  // nil until it is open
-	first view.View // the observation that it was opened with
+	site    *observe.Observer
+	reads   *reader
+	list    *Runbook  // nil until it is open
+	outputs []*Output // of the whole list, also if this run takes only its Finally
+	first   view.View // the observation that it was opened with
 
 	found   *statedir.Runbook // the record of an earlier run; nil if there is none
 	marker  *marker           // nil if the cluster has none, or cannot be asked
@@ -104,6 +105,7 @@ func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.Vie
 func (e *execution) listSteps(v view.View) (*Runbook, error) {
 	list, err := e.listWith(e.record, v)
 	e.record.Answers = list.answers.given
+	e.outputs = list.outputs
 	switch {
 	case e.onlyEnds():
 		return e.listOfEnding(list, err, v)
@@ -350,7 +352,7 @@ func (e *execution) runFinalSteps(ctx context.Context) error {
 	for _, p := range e.finalParts() {
 		e.noteChange()
 		p.isRunning = true
-		if err := e.runFinalStep(ctx, p); err != nil {
+		if err := e.runFinalStep(ctx, p); err != nil && !hasNothingToUndo(err) {
 			failures = append(failures, fmt.Errorf("a step of Finally has failed: %w", err))
 		}
 	}

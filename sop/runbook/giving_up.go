@@ -84,9 +84,12 @@ func (e *execution) listOfEnding(list *Runbook, mistake error, v view.View) (*Ru
 	if why != "" {
 		return nil, e.refuse(why, advice.Say("correct that, and run the same command again; or, ").Join(e.wayToForget()))
 	}
-	if recorded := e.earlier().Steps; firstDifference(recorded, list.steps) == "" {
-		for i, s := range list.steps {
-			s.progress = recorded[i].StepProgress // Finally may use an output
+	recorded := e.earlier().Steps
+	hasSameSteps := firstDifference(recorded, list.steps) == ""
+	for i, s := range list.steps { // Finally may use an output
+		s.progress.State = statedir.StepBegun // for all that is known
+		if hasSameSteps {
+			s.progress = recorded[i].StepProgress
 		}
 	}
 	if e.earlier().Steps == nil && (len(list.answers.given) > 0 || e.marker == nil) {

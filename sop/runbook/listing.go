@@ -106,6 +106,7 @@ func (r *Runbook) fill() (err error) {
 		}
 	}()
 	r.book.list(r)
+	r.linkOutputs()
 	return errors.Join(r.mistakes...)
 }
 

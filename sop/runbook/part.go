@@ -228,5 +228,5 @@ func (p *part) planStep(s *Step) plan.Step {
 		tracker = plan.Tracker{Begin: tracker.Begin, Timeout: e.rebootTimeout(s)}
 	}
 	planned.Act = s.action(e)
-	return planned.Tracked(tracker)
+	return e.withOutputs(s, planned, tracker)
 }

@@ -17,6 +17,9 @@ func (e *execution) coverWholeList(pl *plan.Plan, v view.View) {
 	var values []string
 	for _, s := range slices.Concat(e.list.steps, e.list.finalSteps) {
 		values = append(values, fmt.Sprintln(s.id, s.host, s.title, s.details, s.isOnce, s.isInEveryRun, s.timeout))
+		if s.output != nil {
+			values = append(values, fmt.Sprint("secret output: ", s.output.isSecret))
+		}
 		if !s.changesMembers() {
 			continue
 		}

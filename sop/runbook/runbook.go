@@ -30,6 +30,7 @@ type Runbook struct {
 
 	steps, finalSteps []*Step
 	requirements      []*requirement
+	outputs           []*Output
 	prefixes          []string // of the keys that a twin needs
 	stopped           *Step    // the stop of the WhileStopped that is being listed
 	isFinal           bool     // a Finally is being listed

@@ -34,6 +34,7 @@ type Step struct {
 	safeguard func(e *execution) plan.Safeguard // a built-in one; may be nil
 	call      command.Call                      // of a builtInStep
 	deletes   string                            // the prefix of a DeletePrefix
+	output    *Output                           // of a command whose output is kept
 
 	stop *Step // the first step of its block; nil outside of one
 	// isOptional is set on the stop of a Reboot that is in no WhileStopped. Its host may have no member.
@@ -134,10 +135,14 @@ func (s *Step) describe() string {
 
 // recorded is the step as a record has it.
 func (s *Step) recorded() statedir.RunbookStep {
+	details := s.details
+	if s.output != nil { // a step that is done without one has nothing to give
+		details += " with its output"
+	}
 	return statedir.RunbookStep{
 		ID:           string(s.id),
 		Host:         s.host,
-		Digest:       plan.Digest(s.details),
+		Digest:       plan.Digest(details),
 		Title:        s.describe(),
 		IsOnce:       s.isOnce,
 		StepProgress: s.progress,
