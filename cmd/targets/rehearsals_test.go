@@ -2,6 +2,7 @@ package targets_test
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -28,29 +29,34 @@ func newSiteWalkthrough(t *testing.T) walkthrough {
 // lab, the Patroni of a layout is a stub that may be a primary, so all three must refuse patchHosts there.
 func TestExamplesAreRehearsedOnEverySite(t *testing.T) {
 	w := newSiteWalkthrough(t)
-	sites := map[string]string{
-		"pigsty with authentication": "export INVENTORY=$(mage etcdrill lab:up) ETCDCTL_PASSWORD=example\n" +
-			"mage etcdrill createCluster\nmage etcdrill enableAuth",
+	w.run(t, 0, "mage -compile team")
+	type site struct {
+		name, setUp string
+		hasStub     bool
 	}
-	hasStub := map[string]bool{}
+	sites := []site{{name: "pigsty", setUp: "export INVENTORY=$(../team etcdrill lab:up -name=pigsty) ETCDCTL_PASSWORD=example\n" +
+		"../team etcdrill createCluster\n../team etcdrill enableAuth"}}
 	for _, l := range layout.All() {
-		hasStub[l.Name] = l.HasDatabase()
-		sites[l.Name] = "export ETCDCTL_PASSWORD= INVENTORY=$(mage etcdrill lab:up -layout=" + l.Name + ")"
+		setUp := fmt.Sprintf("export INVENTORY=$(../team etcdrill lab:up -name=%[1]s -layout=%[1]s)", l.Name)
+		sites = append(sites, site{l.Name, setUp, l.HasDatabase()})
 	}
 	examples := []string{"hello", "addPgUser pg-shop", "offboardPg pg-shop", "maintain -keep=1", "patchHosts"}
-	for name, setUp := range sites {
-		t.Run(name, func(t *testing.T) {
-			t.Cleanup(func() { w.run(t, 0, "mage etcdrill lab:down") })
-			w.run(t, 0, setUp)
+	for _, site := range sites {
+		t.Run(site.name, func(t *testing.T) {
+			t.Parallel()
+			w := walkthrough{dir: filepath.Join(w.dir, site.name), env: w.env}
+			require.NoError(t, os.Mkdir(w.dir, 0o700))
+			t.Cleanup(func() { w.run(t, 0, "../team etcdrill lab:down -name="+site.name) })
+			w.run(t, 0, site.setUp)
 			for _, example := range examples {
 				t.Run(example, func(t *testing.T) {
 					status, verdict := 0, `(?m)^pass`
-					if example == "patchHosts" && hasStub[name] {
+					if example == "patchHosts" && site.hasStub {
 						status, verdict = 3, "refused by safeguard not-primary"
 					}
-					w.run(t, status, "mage "+example+" -plan")
-					require.Regexp(t, verdict, w.run(t, status, "mage "+example+" -rehearse"))
-					w.run(t, status, "mage "+example)
+					w.run(t, status, "../team "+example+" -plan")
+					require.Regexp(t, verdict, w.run(t, status, "../team "+example+" -rehearse"))
+					w.run(t, status, "../team "+example)
 				})
 			}
 		})

@@ -3,6 +3,7 @@ package ssh_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"testing"
@@ -21,6 +22,7 @@ func TestRequestsWithAClientCertificate(t *testing.T) {
 	server, files := newTLSServer(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		user, password, _ := req.BasicAuth()
 		_, _ = fmt.Fprint(w, req.Method, " ", user, " ", password)
+		_, _ = io.Copy(w, req.Body)
 	}))
 	r := newRig(t)
 	for name, content := range files {
@@ -61,9 +63,10 @@ func TestRequestsWithAClientCertificate(t *testing.T) {
 	checkReads()
 	withLogin := locked
 	withLogin.User, withLogin.Password = "admin", secret
-	reply, err := m.Post(t.Context(), server.URL, "", withLogin)
+	const body = `{"leader":"pg \"1\""}`
+	reply, err := m.Post(t.Context(), server.URL, body, withLogin)
 	require.NoError(t, err)
-	require.Equal(t, host.Reply{Status: 200, Body: []byte("POST admin " + secret)}, reply)
+	require.Equal(t, host.Reply{Status: 200, Body: []byte("POST admin " + secret + body)}, reply)
 
 	r.shell("rm /usr/bin/curl")
 	checkReads()

@@ -3,6 +3,7 @@
 package contract
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/observe"
 )
 
@@ -27,16 +29,19 @@ func Check(t *testing.T, c observe.Etcd, learnerURL string) {
 	checkMembers(t, c, learnerURL)
 }
 
+// writing returns a context like that of a run, in which a connection may change the cluster.
+func writing(t *testing.T) context.Context { return etcdclient.AllowChanges(t.Context()) }
+
 func get(t *testing.T, c observe.Etcd, key string, options ...clientv3.OpOption) *clientv3.GetResponse {
 	t.Helper()
-	reply, err := c.KV().Get(t.Context(), key, options...)
+	reply, err := c.KV().Get(writing(t), key, options...)
 	require.NoError(t, err)
 	return reply
 }
 
 func put(t *testing.T, c observe.Etcd, key, value string, options ...clientv3.OpOption) {
 	t.Helper()
-	_, err := c.KV().Put(t.Context(), key, value, options...)
+	_, err := c.KV().Put(writing(t), key, value, options...)
 	require.NoError(t, err)
 }
 
@@ -63,11 +68,11 @@ func checkKeys(t *testing.T, c observe.Etcd) {
 	require.Empty(t, counted.Kvs)
 
 	for key, isAbsent := range map[string]bool{"/k/a": false, "/k/none": true} {
-		reply, err := c.KV().Txn(t.Context()).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).Commit()
+		reply, err := c.KV().Txn(writing(t)).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).Commit()
 		require.NoError(t, err)
 		require.Equal(t, isAbsent, reply.Succeeded, key)
 	}
-	deleted, err := c.KV().Delete(t.Context(), "/k/", clientv3.WithPrefix())
+	deleted, err := c.KV().Delete(writing(t), "/k/", clientv3.WithPrefix())
 	require.NoError(t, err)
 	require.EqualValues(t, 3, deleted.Deleted)
 	require.Len(t, get(t, c, "/k0").Kvs, 1)
@@ -76,7 +81,7 @@ func checkKeys(t *testing.T, c observe.Etcd) {
 // checkPages puts the only lease on a key that is not on the first page.
 func checkPages(t *testing.T, c observe.Etcd) {
 	const count = 120
-	lease, err := c.Lease().Grant(t.Context(), 600)
+	lease, err := c.Lease().Grant(writing(t), 600)
 	require.NoError(t, err)
 	for i := range count - 1 {
 		put(t, c, fmt.Sprintf("/pages/%03d", i), "")
@@ -85,7 +90,7 @@ func checkPages(t *testing.T, c observe.Etcd) {
 	for _, prefix := range []string{"/pages/", ""} {
 		var leased []string
 		seen := int64(0)
-		for kv, err := range observe.KeysWithLeases(t.Context(), c.KV(), time.Minute, prefix) {
+		for kv, err := range observe.KeysWithLeases(writing(t), c.KV(), time.Minute, prefix) {
 			require.NoError(t, err)
 			seen++
 			if kv.Lease == int64(lease.ID) {
@@ -98,40 +103,40 @@ func checkPages(t *testing.T, c observe.Etcd) {
 }
 
 func checkLeases(t *testing.T, c observe.Etcd) {
-	lease, err := c.Lease().Grant(t.Context(), 600)
+	lease, err := c.Lease().Grant(writing(t), 600)
 	require.NoError(t, err)
 	put(t, c, "/leased", "value", clientv3.WithLease(lease.ID))
 	require.EqualValues(t, lease.ID, get(t, c, "/leased").Kvs[0].Lease)
-	left, err := c.Lease().TimeToLive(t.Context(), lease.ID)
+	left, err := c.Lease().TimeToLive(writing(t), lease.ID)
 	require.NoError(t, err)
 	require.EqualValues(t, 600, left.GrantedTTL)
 	require.Positive(t, left.TTL)
 
-	_, err = c.Lease().Revoke(t.Context(), lease.ID)
+	_, err = c.Lease().Revoke(writing(t), lease.ID)
 	require.NoError(t, err)
 	require.Empty(t, get(t, c, "/leased").Kvs)
-	left, err = c.Lease().TimeToLive(t.Context(), lease.ID)
+	left, err = c.Lease().TimeToLive(writing(t), lease.ID)
 	require.NoError(t, err)
 	require.EqualValues(t, -1, left.TTL)
 }
 
 func checkCompaction(t *testing.T, c observe.Etcd) {
-	compacted, err := c.Compacted(t.Context())
+	compacted, err := c.Compacted(writing(t))
 	require.NoError(t, err)
 	require.Zero(t, compacted)
 	revision := get(t, c, "/k0").Header.Revision - 1
-	require.NoError(t, c.Compact(t.Context(), revision))
-	compacted, err = c.Compacted(t.Context())
+	require.NoError(t, c.Compact(writing(t), revision))
+	compacted, err = c.Compacted(writing(t))
 	require.NoError(t, err)
 	require.Equal(t, revision, compacted)
-	hash, err := c.HashKV(t.Context(), revision+1)
+	hash, err := c.HashKV(writing(t), revision+1)
 	require.NoError(t, err)
 	require.Equal(t, revision, hash.CompactRevision)
 	require.NotZero(t, hash.Hash)
 }
 
 func checkUsers(t *testing.T, c observe.Etcd) {
-	ctx, auth := t.Context(), c.Auth()
+	ctx, auth := writing(t), c.Auth()
 	_, err := auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: "app"})
 	require.NoError(t, err)
 	for _, kind := range []authpb.Permission_Type{clientv3.PermReadWrite, clientv3.PermRead} {
@@ -160,7 +165,7 @@ func checkUsers(t *testing.T, c observe.Etcd) {
 }
 
 func checkStatus(t *testing.T, c observe.Etcd) {
-	status, err := c.Status(t.Context())
+	status, err := c.Status(writing(t))
 	require.NoError(t, err)
 	require.NotZero(t, status.Header.ClusterId)
 	require.Equal(t, status.Header.MemberId, status.Leader)
@@ -172,16 +177,16 @@ func checkStatus(t *testing.T, c observe.Etcd) {
 	require.GreaterOrEqual(t, status.DbSize, status.DbSizeInUse)
 	require.False(t, status.IsLearner)
 	require.Empty(t, status.Errors)
-	agreed, err := c.ClusterVersion(t.Context())
+	agreed, err := c.ClusterVersion(writing(t))
 	require.NoError(t, err)
 	require.Equal(t, version.Etcd(status.Version).Line()+".0", agreed)
 }
 
 func checkMembers(t *testing.T, c observe.Etcd, learnerURL string) {
-	added, err := c.AddLearner(t.Context(), learnerURL)
+	added, err := c.AddLearner(writing(t), learnerURL)
 	require.NoError(t, err)
 	for _, isLinearizable := range []bool{true, false} {
-		list, err := c.Members(t.Context(), isLinearizable)
+		list, err := c.Members(writing(t), isLinearizable)
 		require.NoError(t, err)
 		require.Len(t, list.Members, 2)
 		for _, m := range list.Members {
@@ -193,5 +198,5 @@ func checkMembers(t *testing.T, c observe.Etcd, learnerURL string) {
 			require.Equal(t, isNew, m.ID != list.Header.MemberId)
 		}
 	}
-	require.Error(t, c.Promote(t.Context(), added.Member.ID), "it is not in sync")
+	require.Error(t, c.Promote(writing(t), added.Member.ID), "it is not in sync")
 }
