@@ -174,8 +174,7 @@ func unknownPasswordSteps(v view.View) (steps []plan.Step) {
 
 // overriddenPasswordNote says why a new password in the inventory has no effect.
 func overriddenPasswordNote(v view.View) []advice.Note {
-	inUse := v.WantedRootPassword()
-	if v.Wanted.RootPassword == "" || inUse == "" || inUse == v.Wanted.RootPassword {
+	if v.Wanted.RootPassword == "" || v.Wanted.RootPassword == v.WantedRootPassword() {
 		return nil
 	}
 	return advice.NewNotes(varname.RootPassword + " is not applied, because the environment has another password. " +
