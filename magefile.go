@@ -112,6 +112,32 @@ func Sudoers(
 	return cli.Mage(ctx, "sudoers", user)
 }
 
+// Apply makes the cluster match the inventory, with one plan for all differences.
+func Apply(
+	ctx context.Context,
+	check *bool, // with -plan: exit with status 1 if there are differences
+	create *bool, // create the cluster if there is none, and no host has etcd's data or a Patroni
+	resume *string, // forget an unfinished run: start-over plans what remains, and abandon changes nothing
+	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
+	plan *bool, // dry run: show what would change, and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
+	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
+) error {
+	return cli.Mage(ctx, "apply", check, create, resume, soak, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
+}
+
 // AddMember adds hosts to the cluster, each as a learner first.
 func AddMember(
 	ctx context.Context,

@@ -11,10 +11,12 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/reconcile"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -42,7 +44,8 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 	}
 	needs := accessOf(c)
 	preflight := c.Bool("plan") && os.Getenv(rehearse.PreflightHook) != ""
-	if c.Bool("rehearse") || c.Bool("sudo") || preflight { // they read what the real run would
+	isApply := c.Target == string(advice.TargetApply)                 // only root can read whether there is a difference
+	if c.Bool("rehearse") || c.Bool("sudo") || preflight || isApply { // they read what the real run would
 		needs.root = needs.root || !needs.readOnly
 	}
 	needs.readOnly = needs.readOnly || c.Bool("plan") || c.Bool("rehearse")
@@ -65,6 +68,8 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 		return s.rehearse(ctx, built, faults)
 	case preflight && s.inLab:
 		return failed(s.printJSON(s.preflight(ctx, built)))
+	case c.Bool("plan") && isApply:
+		return s.showDifferences(ctx, built)
 	case c.Bool("plan"):
 		return s.showPlan(ctx, built)
 	}
@@ -75,7 +80,7 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 // run carries out a procedure.
 func (s *session) run(ctx context.Context, p plan.Procedure) error {
 	// With Auth, a password that root has yet to get is not reported as a wrong one.
-	if _, err := s.observe(ctx, view.Scope{Auth: plan.TraitsOf(p).EnablesAuth}); err != nil {
+	if _, err := s.observe(ctx, view.Scope{Auth: mayChangePasswords(p)}); err != nil {
 		return failed(err)
 	}
 	var notAfter time.Time
@@ -100,7 +105,11 @@ func (s *session) run(ctx context.Context, p plan.Procedure) error {
 		Agree: func(c plan.Consent) error { return s.confirm(ctx, c, warned) },
 		Poll:  50 * time.Millisecond, Point: s.hooks.point,
 	}
-	if isTerminal(s.Stdin) && r.Expect == "" { // a plan that was reviewed is no surprise
+	switch {
+	case r.Expect != "": // a plan that was reviewed is no surprise
+	case s.call.Target == string(advice.TargetApply) && !s.hooks.isRehearsal:
+		r.Ask = s.askOnceForApply(ctx)
+	case isTerminal(s.Stdin):
 		r.Ask = func(changes []string) error { return s.askBeforeChange(ctx, changes) }
 	}
 	if _, isRunbook := runbookOf(p); isRunbook && s.hooks.isRehearsal {
@@ -108,6 +117,9 @@ func (s *session) run(ctx context.Context, p plan.Procedure) error {
 	}
 	res, err := doAndEndProgress(ctx, &r, p, endProgress)
 	s.forgetResume(p)
+	if apply, isApply := plan.ProcedureAs[reconcile.Procedure](p); isApply && errors.Is(err, engine.ErrPlanChanged) && !res.Changed {
+		return s.reportChangedDifferences(apply, err)
+	}
 	switch {
 	case err != nil || !res.Changed || res.Patch == "":
 	case s.call.Bool("json"):

@@ -7,6 +7,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/runbook"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/target/builder"
 )
@@ -34,7 +36,11 @@ func (s *session) build(ctx context.Context) (plan.Procedure, error) {
 	if s.inLab {
 		soak = 0
 	}
-	return builder.ForRun(ctx, s.site.Observer(), s.call, s.began, soak, s.Stderr)
+	p, err := builder.ForRun(ctx, s.site.Observer(), s.call, s.began, soak, s.Stderr)
+	if call, isApply := p.(procedure.Apply); isApply {
+		return runbook.ForApply(call), nil
+	}
+	return p, err
 }
 
 // waived are the safeguards that a call skips.

@@ -17,7 +17,11 @@ func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
 	}
 	title := "This may lose rows of PostgreSQL"
 	hint := "bring that instance back, and run the same command again"
-	if s.call.Target == "reloadConfig" {
+	switch s.call.Target {
+	case "apply":
+		title = "This will remove these differences"
+		hint = "correct the inventory"
+	case "reloadConfig":
 		title = "This will move data or change ports"
 		hint = "put the members' values in the inventory, or add -only=etcd.conf to apply the settings alone"
 	}

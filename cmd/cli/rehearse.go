@@ -20,6 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/reconcile"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -53,7 +54,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 			return failed(procedure.Restore{Problem: err.Error()}.CheckSnapshot())
 		}
 	}
-	v, err := s.observe(ctx, view.Scope{Auth: p != nil && plan.TraitsOf(p).EnablesAuth})
+	v, err := s.observe(ctx, view.Scope{Auth: p != nil && mayChangePasswords(p)})
 	if err != nil {
 		return failed(err)
 	}
@@ -161,6 +162,9 @@ func (s *session) preflight(ctx context.Context, p plan.Procedure) (pre rehearse
 	res, err := r.Preflight(ctx, p)
 	if err == nil {
 		pre.Plan = res.Plan.Record(p.String(), res.View, r.Waive...)
+		if apply, isApply := plan.ProcedureAs[reconcile.Procedure](p); isApply {
+			pre.Plan = newApplyRecord(apply, res, nil).PlanRecord
+		}
 		return pre
 	}
 	if refusal, ok := errors.AsType[*plan.Refusal](err); ok {

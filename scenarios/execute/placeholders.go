@@ -41,6 +41,17 @@ func (ex *Executor) Fill(ctx context.Context, words []string) ([]string, error) 
 	if err := fillIn(args, "CONSENT", func() (string, error) { return ex.consent(ctx, args) }); err != nil {
 		return nil, err
 	}
+	if at := slices.Index(args, scenario.ReviewedFlag); at >= 0 {
+		args[at] = ""
+		o, err := ex.dryRun(ctx, args)
+		if err != nil {
+			return nil, err
+		}
+		var record plan.PlanRecord
+		if json.Unmarshal([]byte(o.Stdout), &record) == nil && record.Hash != "" { // otherwise the run says why there is none
+			args[at] = "-expect=" + record.Hash
+		}
+	}
 	return slices.DeleteFunc(args, func(w string) bool { return w == "" }), nil
 }
 
@@ -63,15 +74,23 @@ func fillIn(words []string, name string, value func() (string, error)) error {
 	return nil
 }
 
-// consent requests the plan of a command and returns the plan's consent code.
-func (ex *Executor) consent(ctx context.Context, words []string) (string, error) {
+// dryRun requests the plan of a command as JSON.
+func (ex *Executor) dryRun(ctx context.Context, words []string) (rig.Outcome, error) {
 	args := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "" || strings.HasSuffix(w, "CONSENT") })
 	o, err := ex.Rig.Command(ctx, rig.Command{Args: append(args, "-plan=true", "-json=true"), Out: ex.Dir.Path("operators", "plan")})
+	if err == nil {
+		took, _ := timeSpent(o)
+		ex.Summary.Time = result.AddTime(ex.Summary.Time, took)
+	}
+	return o, err
+}
+
+// consent returns the consent code in the plan of a command.
+func (ex *Executor) consent(ctx context.Context, args []string) (string, error) {
+	o, err := ex.dryRun(ctx, args)
 	if err != nil {
 		return "", err
 	}
-	took, _ := timeSpent(o)
-	ex.Summary.Time = result.AddTime(ex.Summary.Time, took)
 	var plan plan.PlanRecord
 	err = json.Unmarshal([]byte(o.Stdout), &plan)
 	if custom, _ := target.CustomNamed(args[0]); custom.Runbook != nil && plan.Consent == "" {

@@ -32,6 +32,9 @@ func (p *scenarioRunner) setUp() []Step {
 		steps = append(steps, Action{Name: "enable synchronous mode", Do: enableSynchronousMode, needsPostgres: true})
 	}
 	steps = slices.Concat(steps, p.commandsBefore(), postgresSetUp(postgres))
+	if postgres.ReplacesHost {
+		steps = append(steps, Action{Name: "replace a host in the inventory", Do: p.replaceHostInInventory})
+	}
 	if start.Deputy {
 		steps = append(steps, Action{Name: "create a second admin user", Do: switchToDeputy})
 	}

@@ -83,8 +83,9 @@ type Procedure struct {
 // Procedures returns the records of the built-in procedures. Each call makes new ones, because
 // an invariant may keep state during a scenario.
 func Procedures() []Procedure {
-	return slices.Concat(lifecycleProcedures(), membershipProcedures(), maintenanceProcedures(), securityProcedures(), recoveryProcedures(), repairProcedures(),
+	all := slices.Concat(lifecycleProcedures(), membershipProcedures(), maintenanceProcedures(), securityProcedures(), recoveryProcedures(), repairProcedures(),
 		outageProcedures())
+	return append(all, applyProcedure(all))
 }
 
 // ProcedureOf returns the record for a command line or a target's name. It is empty for

@@ -32,11 +32,7 @@ func customProcedure(c target.Custom) Procedure {
 		p.Goals = []judge.Goal{{Name: "member-stopped", Check: namedMembersAreStopped}}
 	}
 	if slices.Contains(p.Steps, plan.StepPromote) || slices.Contains(p.Steps, plan.StepRemoveMember) {
-		p.UpdateMembers = func(ev *judge.Evidence, _ []string) {
-			if hosts, err := ev.Rig.Hosts(); err == nil { // the checks report a broken inventory
-				ev.SetMembers(hosts)
-			}
-		}
+		p.UpdateMembers = expectInventorysHosts
 	}
 	return p
 }

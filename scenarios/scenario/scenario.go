@@ -23,7 +23,7 @@ type Scenario struct {
 	Suites []string // any names, by which a pattern can select it
 	Tier   Tier     // the smallest tier that includes it; empty for none
 	Start  Start
-	// Procedure is the etcdrill command line. LEADER, FOLLOWER, CLUSTERID, CONSENT and DIR/
+	// Procedure is the etcdrill command line. LEADER, FOLLOWER, CLUSTERID, CONSENT, HASH and DIR/
 	// are placeholders that are resolved when the command runs.
 	//
 	// "script LINE" runs a shell command in place of a procedure, in Dir on the lab's admin
@@ -104,6 +104,8 @@ type PostgresSteps struct {
 	SwitchOverBefore bool
 	Pause            bool   // Patroni is in maintenance mode, and has to be so after the procedure
 	Var              string // a line that is added to the variables of the etcd group
+	// ReplacesHost edits the inventory as for apply: the first spare host takes the place of the group's last one.
+	ReplacesHost bool
 	// WithoutLogin starts Patroni and vip-manager without a login, in spite of Start.Users. The inventory has a
 	// password for them.
 	WithoutLogin bool
@@ -139,7 +141,7 @@ func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 
 // Suites returns the names of all built-in suites.
 func Suites() []string {
-	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "layouts", "postgres", "soak"}
+	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "apply", "layouts", "postgres", "soak"}
 }
 
 // Commands returns all commands of a scenario in their order, without the prefix ELSEWHERE.

@@ -43,6 +43,7 @@ const NoPasswords = "no-passwords"
 func StartTerms() []Term {
 	builtIn := requirement{func(s *Scenario) bool { return s.IsPortable }, "the built-in cluster; add cluster: built-in"}
 	infra := requirement{func(s *Scenario) bool { return s.Start.Infra }, "infra-host under with"}
+	spare := requirement{func(s *Scenario) bool { return s.Start.Spares > 0 }, "a spare host; add cluster: {spares: 1}"}
 	passwords := requirement{func(s *Scenario) bool { return s.Start.Users }, "passwords under with"}
 	builtInPostgres := requirement{
 		func(s *Scenario) bool { return s.IsPortable && s.Start.Postgres != nil && s.Start.Layout == "" },
@@ -64,6 +65,7 @@ func StartTerms() []Term {
 		flagTerm("switchover", needsPostgres(), func(s *Scenario) *bool { return &s.Postgres.SwitchOverBefore }),
 		flagTerm("patroni-paused", needsPostgres(), func(s *Scenario) *bool { return &s.Postgres.Pause }),
 		flagTerm("no-patroni-login", needsPostgres(), func(s *Scenario) *bool { return &s.Postgres.WithoutLogin }),
+		flagTerm("replaced-host", spare, func(s *Scenario) *bool { return &s.Postgres.ReplacesHost }),
 		flagTerm("second-postgres", builtInPostgres, func(s *Scenario) *bool { return &s.Start.hasSynchronousCluster }),
 	}
 }

@@ -97,6 +97,9 @@ func CheckCommandOf(line string, targets []target.Target) error {
 		for _, name := range []string{"CLUSTERID", "CONSENT"} {
 			words[i] = strings.Replace(words[i], name, "0123456789abcdef", 1)
 		}
+		if w == ReviewedFlag {
+			words[i] = "-expect=0123456789ab"
+		}
 		for _, name := range []string{"LEADER", "FOLLOWER"} {
 			if w == name {
 				words[i] = "10.10.10.10"

@@ -9,6 +9,7 @@ const (
 	TargetStatus         TargetName = "status"
 	TargetInventoryCheck TargetName = "inventory:check"
 	TargetInventoryInit  TargetName = "inventory:init"
+	TargetApply          TargetName = "apply"
 	TargetAddMember      TargetName = "addMember"
 	TargetRemoveMember   TargetName = "removeMember"
 	TargetReplaceMember  TargetName = "replaceMember"

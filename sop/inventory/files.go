@@ -112,7 +112,7 @@ func (v *Inventory) list(dir string) ([]string, error) {
 // Changed reports whether a file or directory that the inventory was read from
 // is different now. It does not run a dynamic inventory again.
 func (v *Inventory) Changed() bool {
-	if v.origin.loader == nil {
+	if v.origin.loader == nil || v.isFrozen.Load() {
 		return false
 	}
 	for path, content := range v.origin.files {

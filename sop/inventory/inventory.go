@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -69,6 +70,7 @@ type Inventory struct {
 	answers  map[question]answer
 	// encrypted has the paths of the files that come from the vault.
 	encrypted map[string]bool
+	isFrozen  atomic.Bool // see Freeze
 
 	mu          sync.Mutex // guards the caches below
 	ancestors   map[string][]string

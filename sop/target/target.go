@@ -55,6 +55,7 @@ func All() (all []Target) {
 	}
 	add("Your own procedures", customTargets())
 	add("Inspect a cluster", inspectTargets())
+	add("Follow the inventory", applyTargets())
 	add("Change the members", membershipTargets())
 	add("Maintain a cluster", maintenanceTargets())
 	add("Stop and start a cluster", outageTargets())

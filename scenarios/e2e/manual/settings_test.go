@@ -106,6 +106,16 @@ var manualSettings = map[string]pageSetting{
 	"docs/tasks/authentication.md": {
 		lines: map[string]lineSetting{"enableAuth -plan": {before: setVariable("etcd_root_password: Manual.Root")}},
 	},
+	"docs/tasks/pull-requests.md": {
+		start: withCluster("") + setVariable("etcd_election_timeout: 2000") +
+			`sed -i 's/10.10.10.12: *{ *etcd_seq: 3/10.10.10.13: { etcd_seq: 4/' "$INVENTORY"`,
+		lines: map[string]lineSetting{
+			"-expect=": {
+				before:  `etcdrill apply -plan | sed -n 's/.*-expect=\(\w*\).*/\1/p' >hash`,
+				replace: []string{"2701685402e6", "$(cat hash)"},
+			},
+		},
+	},
 	"docs/tasks/backup-restore.md": {
 		start: withCluster("") + "etcdrill lab:exec 'etcdctl put /greeting hello'",
 		lines: map[string]lineSetting{

@@ -90,6 +90,10 @@ func maintenanceSweeps() []sweepSetup {
 	return []sweepSetup{
 		{name: "restart", sampled: true, base: scenario.Scenario{Procedure: "restart"}},
 		{name: "reload", sampled: true, base: scenario.Scenario{Strikes: staleEndpoint, Procedure: "reloadConfig -restart=true"}},
+		{name: "apply", base: scenario.Scenario{
+			Postgres:  scenario.PostgresSteps{Var: "etcd_election_timeout: 1500"},
+			Procedure: "apply " + scenario.ReviewedFlag,
+		}},
 		{name: "client-env", base: scenario.Scenario{Strikes: staleEndpoint, Procedure: "clientEnv -install"}},
 		{name: "upgrade", sampled: true, base: withChecks(upgrade, "runs=3.7.5")},
 		{name: "downgrade", base: withChecks(downgrade, "runs=3.6.18")},

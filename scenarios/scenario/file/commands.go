@@ -215,6 +215,9 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 	if takesConsent && !runsAsWritten && !has("-confirm") {
 		words = append(words, "-confirm=CONSENT")
 	}
+	if words[0] == "apply" && !runsAsWritten && !has("-expect") && !has("-plan") {
+		words = append(words, scenario.ReviewedFlag)
+	}
 	copy(words[1:], rig.MapHostsInArgs(words[1:], rig.AliasResolver(f.sc.Start.Inventory)))
 	f.prepare(n, words)
 	return words

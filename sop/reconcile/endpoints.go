@@ -1,0 +1,28 @@
+package reconcile
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+// endpointChange has what reloadConfig would do.
+func endpointChange(v view.View) Change {
+	pl, err := procedure.ReloadConfig{}.Plan(v)
+	if err != nil { // there is a cluster, and no option that could be wrong
+		return Change{}
+	}
+	pending := pl.PendingSteps(v)
+	isEdit := func(s plan.Step) bool { return plan.KindOf(s.Act) == plan.KindOf(plan.Refresh{}) }
+	hasEdits := slices.ContainsFunc(pending, isEdit)
+	var found tally
+	for _, s := range pending {
+		if s.Act != nil && (isEdit(s) || !hasEdits) { // the other steps follow from the edits
+			found.add(s.Host, Difference{Text: s.Title})
+		}
+	}
+	return newChange(Endpoints, advice.ReloadConfig(), found.differences(nil)...)
+}
