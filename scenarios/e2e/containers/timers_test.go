@@ -48,7 +48,7 @@ func TestTimers(t *testing.T) {
 		_, err := s.machine(t, admin).Run(s.ctx, "/bin/sh", "-c", bothRan)
 		return err == nil
 	}, 2*time.Minute, time.Second)
-	require.Empty(t, s.sh(t, admin, "systemctl --failed --no-legend 'etcdrill-*'"))
+	require.Empty(t, s.sh(t, admin, "systemctl list-units --failed --no-legend 'etcdrill-*'"))
 
 	checkAgain := func() string {
 		return s.sh(t, admin, "systemctl start etcdrill-check@dba && runuser -u nobody cat /var/lib/prometheus/node-exporter/etcdrill.prom")
