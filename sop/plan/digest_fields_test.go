@@ -101,6 +101,8 @@ func change(v reflect.Value) {
 	case kind == reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
+	case kind == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
 	case kind == reflect.Interface:
 		v.Set(reflect.ValueOf(host.RemoveFile{}))
 	default:

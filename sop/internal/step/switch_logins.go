@@ -135,7 +135,7 @@ func (s LoginSwitch) isLoadedBy(c plan.ClientCredentials) plan.Condition {
 	return plan.All(s.isWritten(c), loginIsLoaded(c), func(v view.View) error {
 		h := v.HostOrZero(c.Host)
 		if c.Client == h.PatroniClient() && h.RunsClient(c.Client) && isReloadPending(v, c.Host) {
-			return fmt.Errorf("Patroni on %s has not been reloaded yet", c.Host)
+			return fmt.Errorf("the reload of Patroni on %s is pending", c.Host)
 		}
 		return nil
 	})
@@ -180,7 +180,7 @@ func patroniHasLooped(v view.View, name string, since time.Time) error {
 		return err
 	}
 	if !health.ReloadApplied(v, v.HostOrZero(name), m, since) {
-		return fmt.Errorf("Patroni on %s has not contacted etcd since the change", name)
+		return fmt.Errorf("waiting for Patroni on %s to contact etcd again", name)
 	}
 	return nil
 }
