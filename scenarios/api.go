@@ -58,8 +58,8 @@ func NewInspection(name string, check func(ctx context.Context, c *Cluster) erro
 }
 
 // ParseFaults parses comma-separated fault specs for the procedure with the given name,
-// such as "isolate:leader@promote+3s" for addMember. FaultList describes them. Errors wrap
-// ErrScenario. The steps of the procedure "script" are events, such as learner-added, and
+// such as "isolate:leader@promote+3s" for addMember. docs/lab/faults.md describes them.
+// The steps of the procedure "script" are events, such as learner-added, and
 // /REGEXP/ for a line of output.
 func ParseFaults(specs, procedure string) ([]Strike, error) {
 	return scenario.ParseFaults(specs, procedure)

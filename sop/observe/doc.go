@@ -1,6 +1,6 @@
 // Package observe reads the members, the hosts and the inventory, and builds a View from them.
 //
-// A Config is what the user has configured. An Observer has the Connections that a Config leads to, and
+// A Site is what the user has configured. An Observer has the Connections that a Site leads to, and
 // the caches of earlier observations. During a run, the engine gives it a RunState.
 //
 // An observation must not change a member, or the data or configuration on a host. The package does

@@ -33,7 +33,7 @@ func (s *Observer) adoptPassword(ctx context.Context, v *view.View, scope view.S
 	return adopted
 }
 
-// FindPassword looks for root's password in the members' etcd.pass, if the Config has
+// FindPassword looks for root's password in the members' etcd.pass, if the Site has
 // DialAs and no Password. Observe does that by itself for a running cluster.
 func (s *Observer) FindPassword(ctx context.Context) {
 	var v view.View

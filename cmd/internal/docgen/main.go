@@ -21,6 +21,8 @@ type section struct {
 var sections = []section{
 	{"reference/safeguards.md", "safeguards", safeguardTables},
 	{"reference/safeguards.md", "votes", votesTable},
+	{"development/source-index.md", "safeguard-sources", safeguardSources},
+	{"development/source-index.md", "diagnosis-sources", diagnosisSources},
 	{"lab/scenarios.md", "scenario-keys", scenarioKeys},
 	{"tasks/README.md", "tasks", taskTable},
 	{"lab/ci.md", "action", actionTable},

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/target/builder"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -20,7 +21,7 @@ func ProcedureOf(call advice.Command, v view.View) (plan.Procedure, bool) {
 		return nil, false
 	}
 	parsed := command.Call{Target: string(call.Target), Args: call.Operands, Flags: call.FlagValues()}
-	p, err := builder.Build(context.Background(), parsed, builder.Inputs{
+	p, err := builder.Build(context.Background(), parsed, target.Inputs{
 		Began:   v.Taken,
 		Random:  strings.NewReader("any token will do"),
 		Observe: func(context.Context, view.Scope) (view.View, error) { return v, nil },

@@ -9,11 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/target"
 )
 
-// Inputs are what a procedure needs besides the arguments and flags of its call.
-type Inputs = target.Inputs
-
 // Build returns the procedure of a call. It reads no file; ForRun adds what snapshot and restore need of theirs.
-func Build(ctx context.Context, c command.Call, in Inputs) (plan.Procedure, error) {
+func Build(ctx context.Context, c command.Call, in target.Inputs) (plan.Procedure, error) {
 	build := target.Named(c.Target).Build
 	if build == nil {
 		return nil, fmt.Errorf("%s: this target is not a procedure", c.Target)

@@ -37,7 +37,7 @@ func ForRun(
 		}
 		fmt.Fprintln(notices, "the newest backup is", c.Args[0])
 	}
-	p, err := Build(ctx, c, Inputs{
+	p, err := Build(ctx, c, target.Inputs{
 		Began:   began,
 		Soak:    soak,
 		Random:  s.Random,
