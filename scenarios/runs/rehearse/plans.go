@@ -18,6 +18,8 @@ type planComparison struct {
 	// databases are the hosts whose client files the lab leaves to its own PostgreSQL.
 	databases    []string
 	postgresRuns bool
+	// isList is set for a runbook. Its twin has a history of its own, so either side may have nothing to compact.
+	isList bool
 	// notCaptured is Capture.Unknown, and lackedDiagnoses names the diagnoses that only production has.
 	notCaptured, lackedDiagnoses []string
 }
@@ -41,7 +43,7 @@ func (c planComparison) compare(production, twin plan.PlanRecord) (d planDiffere
 		switch {
 		case result.BacksUpFile(s.ID):
 			backups = append(backups, changesOf(s, strings.Clone)...)
-		case needsPatroni, followsPrimary(s), stopsByChance(s, h), c.onlyLabHasClient(s, h), c.hasDirectory(production, s):
+		case needsPatroni, c.isList && compacts(s), followsPrimary(s), stopsByChance(s, h), c.onlyLabHasClient(s, h), c.hasDirectory(production, s):
 		default:
 			planned = append(planned, changesOf(s, strings.Clone)...)
 		}
@@ -49,6 +51,10 @@ func (c planComparison) compare(production, twin plan.PlanRecord) (d planDiffere
 	for _, s := range openSteps(production) {
 		switch {
 		case stopsByChance(s, c.host(c.inLab(s.Host))), followsPrimary(s) && (c.canRun(s) || !c.hasPatroni(s.Host)):
+		case c.isList && compacts(s):
+			if !slices.ContainsFunc(openSteps(twin), compacts) {
+				d.stepsLeftOut = append(d.stepsLeftOut, s)
+			}
 		case result.BacksUpFile(s.ID):
 			if len(changesWithout(changesOf(s, c.inLab), backups)) > 0 {
 				d.backupsLeftOut = append(d.backupsLeftOut, s)
@@ -120,6 +126,10 @@ func (c planComparison) onlyLabHasClient(s plan.StepRecord, h capture.Host) bool
 	return ok && slices.Contains(c.databases, h.Name) && !slices.ContainsFunc(h.Clients, func(client capture.Client) bool {
 		return client.Kind == step.Client && (client.Runs || step.EditsFile)
 	})
+}
+
+func compacts(s plan.StepRecord) bool {
+	return s.ID == plan.StepCompact || s.ID == plan.StepCompactAgain
 }
 
 // followsPrimary reports whether a step is needed only where a primary runs. The lab starts its primary on the host

@@ -144,6 +144,7 @@ func (rh *rehearsal) preflight(main *execute.Invocation) execute.Action {
 func (rh *rehearsal) comparePlans(ex *execute.Executor, own Preflight, isUnderLoad bool) {
 	hosts, pl := rh.sampledProduction()
 	c := planComparison{hosts: hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases}
+	c.isList = rh.isList()
 	c.notCaptured = rh.Captured.Unknown
 	c.lackedDiagnoses = rh.Captured.LackedDiagnoses
 	c.postgresRuns = ex.Postgres != nil && ex.Postgres.Database != nil
