@@ -45,7 +45,9 @@ type postgresWatch struct {
 	// isRolling is set if a difference may end the run. That never holds for a repair or an outage.
 	isRolling bool
 	// announced are the hosts on which the user expects the run to stop an instance.
-	announced   []string
+	announced []string
+	// switched has the prefix of each cluster whose primary the plan moves.
+	switched    map[string]bool
 	ownFailover failover // zero if there was none
 
 	mu          sync.Mutex
@@ -79,6 +81,7 @@ func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) er
 	w.instances = instances
 	w.isRolling = !isRepair && !pl.NoCluster && !isOutage(pl, v)
 	w.announced = announcedStops(pl, v)
+	w.switched = switchedPrefixes(pl, v)
 	w.starts = effectsOf(pl).started
 	if isRepair {
 		return nil
@@ -103,6 +106,19 @@ func resumedPrefixes(pl plan.Plan) map[string]bool {
 	for _, s := range pl.Steps() {
 		if resume, resumes := s.Act.(plan.ResumePatroni); resumes {
 			prefixes[resume.Prefix] = true
+		}
+	}
+	return prefixes
+}
+
+// switchedPrefixes includes the clusters with a replica on a vacated host: an earlier step may make it the primary.
+func switchedPrefixes(pl plan.Plan, v view.View) map[string]bool {
+	prefixes := map[string]bool{}
+	for _, s := range pl.Steps() {
+		if call, isCall := s.Act.(plan.Call); isCall && call.Vacates != "" {
+			for _, i := range v.HostOrZero(call.Vacates).PatroniInstances() {
+				prefixes[i.Prefix] = true
+			}
 		}
 	}
 	return prefixes
@@ -221,7 +237,8 @@ func (w *postgresWatch) findChanges(ctx context.Context, v view.View, hosts []st
 			changes = append(changes, change)
 		}
 	}
-	return append(changes, w.leaderChanges(ctx, v)...)
+	isPlanned := func(c health.PostgresChange) bool { return c.Kind == health.LeaderChanged && w.switched[c.Prefix] }
+	return slices.DeleteFunc(append(changes, w.leaderChanges(ctx, v)...), isPlanned)
 }
 
 func (w *postgresWatch) rereadAndCompare(ctx context.Context, was health.InstanceState) (change health.PostgresChange) {

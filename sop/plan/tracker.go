@@ -39,6 +39,8 @@ type Call struct {
 	Summary string // in the imperative and in lower case
 	Manual  string // the equivalent command
 	Func    func(ctx context.Context, v view.View) error
+	// Vacates is the host from which the call moves each PostgreSQL primary, if it does.
+	Vacates string
 }
 
 func (a Call) String() string { return a.Summary }

@@ -110,7 +110,7 @@ func (s *site) prepare(cl call) (*fake.Operator, plan.Procedure) {
 		op = s.Operator()
 	}
 	op.HasOwnSteps, op.Runner.Waive = true, cl.waive
-	return op, built.(plan.Procedure)
+	return op, built
 }
 
 // An outcome is how a run has ended.

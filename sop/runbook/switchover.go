@@ -60,6 +60,7 @@ func (r *Runbook) SwitchOver(host string) *Step {
 			Summary: "ask Patroni to move each primary away from " + host,
 			Manual:  "# for each primary on " + host + ": patronictl switchover",
 			Func:    (&switchover{e: e, host: host, timeout: timeout}).run,
+			Vacates: host,
 		}
 	}
 	if r.stopped != nil || r.isFinal {

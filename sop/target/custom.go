@@ -6,7 +6,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 )
 
-// A Custom, which is sop.Target, declares a procedure of your own as a command, such as "patchHost HOST". Pass it to Register of
+// A Custom declares a procedure of your own as a command, such as "patchHost HOST". It is sop.Target. Pass it to Register of
 // package cmd/cli. The command then has the options of a built-in procedure, and scenarios can run it.
 // Package sop/runbook makes one from a list of steps, which is simpler. For a planner, see docs/lab/go-planners.md.
 type Custom struct {

@@ -19,7 +19,7 @@ import (
 const sopDir = "../../../sop"
 
 var (
-	stringConstant = regexp.MustCompile(`(?m)^(?:const |\t)(\w+)(?: +\w+)? += "([a-z0-9-]+)"`)
+	stringConstant = regexp.MustCompile(`(?m)^(?:const |\t)(\w+)(?: +\w+)? += "([a-z0-9_-]+)"`)
 	safeguardCheck = regexp.MustCompile(`(?:Check\(|Name: +|Safeguard: +)safeguard\.(\w+)`)
 	diagnosisRule  = regexp.MustCompile(`\bID: +("[a-z0-9-]+"|\w+)|\bhealth\.(\w+)`)
 )
@@ -98,6 +98,7 @@ func constantsIn(sources map[string]string, dir string) map[string]string {
 
 func sourceTable(subject string, ids []string, files map[string][]string) string {
 	var b strings.Builder
+	var missing []string
 	fmt.Fprintf(&b, "| %s | source |\n|---|---|\n", subject)
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		var links []string
@@ -105,9 +106,12 @@ func sourceTable(subject string, ids []string, files map[string][]string) string
 			links = append(links, fmt.Sprintf("[`%s`](../../sop/%s)", path.Base(file), file))
 		}
 		if len(links) == 0 {
-			log.Fatalf("no source file was found for the %s %s", subject, id)
+			missing = append(missing, id)
 		}
 		fmt.Fprintf(&b, "| `%s` | %s |\n", id, strings.Join(links, ", "))
+	}
+	if len(missing) > 0 {
+		log.Fatalf("no source file was found for the %s %s", subject, strings.Join(missing, ", "))
 	}
 	return b.String()
 }

@@ -1,5 +1,7 @@
 package step
 
+//lint:file-ignore ST1005 errors may begin with the name Patroni
+
 import (
 	"fmt"
 	"path"

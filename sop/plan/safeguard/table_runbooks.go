@@ -9,6 +9,7 @@ import (
 var ofRunbooks = []Declaration{{
 	Name: "runbook-record",
 	Checks: "refuses to continue an unfinished runbook with other arguments or other steps, on another cluster, " +
+		"with a host gone that a remaining step needs, " +
 		"from another admin host, after more than a day, or at a step that must not be repeated. " +
 		"The refusal says which value of `-resume` resolves it",
 	Show: advice.Status(),
