@@ -35,14 +35,14 @@ func unitsStoppedBy(v view.View, a plan.Act) (units []string) {
 
 // interruptedBy returns the instances whose Patronis an action stops in an activity that ends by itself.
 func interruptedBy(v view.View, a plan.Act) (all []recovery.Instance) {
-	units := unitsStoppedBy(v, a)
-	if len(units) == 0 {
+	units, isReboot := unitsStoppedBy(v, a), guard.IsReboot(a)
+	if len(units) == 0 && !isReboot {
 		return nil
 	}
 	h := v.HostOrZero(plan.HostOfAct(a))
 	for _, config := range h.PatroniInstances() {
 		isStopped := config.Unit != "" && slices.Contains(units, config.Unit) && h.RunsClient(config.Client)
-		if isStopped && v.InstanceState(h, config).EndsByItself() {
+		if (isStopped || isReboot) && v.InstanceState(h, config).EndsByItself() {
 			all = append(all, recovery.ReadInstance(v, h, config))
 		}
 	}

@@ -83,7 +83,8 @@ func writeOn(name, file, content, user, group string, mode fs.FileMode) plan.Act
 }
 
 // Reboot reboots a host, and waits until it is back. If the host has a member, that is stopped first
-// and serves again afterwards, as in WhileStopped. It is refused if the host has a member of another cluster.
+// and serves again afterwards, as in WhileStopped. It is refused if the host has a member of another cluster,
+// and while a PostgreSQL instance there is being rewound or copied.
 // To spare a primary, call [Runbook.SwitchOver] first, or require [NoPrimaryOn].
 func (r *Runbook) Reboot(host string) *Step {
 	host = r.inTwin(host)

@@ -161,3 +161,15 @@ func TestWaiverLeavesOnlyAPrimaryThatCannotMove(t *testing.T) {
 		})
 	}
 }
+
+// The former primary may rewind, for example when a run that was killed in its switchover starts over.
+func TestRebootDoesNotInterruptARewind(t *testing.T) {
+	onDatabase(t, []string{a, b}, func(s *site, pg *fake.Postgres) {
+		pg.Leader = b
+		s.patroni(a).Patroni.Processes = "worker rewind 9\nserver none 0"
+		s.patroni(a).Patroni.Down = true
+		require.ErrorContains(t, s.run(call{list: vacate}).err, "a cancelled pg_rewind")
+		require.NotContains(t, strings.Join(s.log, " "), "reboot")
+		require.Empty(t, s.stopped())
+	})
+}

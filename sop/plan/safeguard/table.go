@@ -826,8 +826,8 @@ var topics = []struct {
 			"It also restarts its primary as a replica when etcd stops",
 	}, {
 		Name: "patroni-busy",
-		Checks: "refuses to stop or restart a Patroni, also together with etcd, while it rewinds its instance, takes a " +
-			"base backup or bootstraps a cluster",
+		Checks: "refuses to stop or restart a Patroni, also together with etcd or by a reboot, while it rewinds its " +
+			"instance, takes a base backup or bootstraps a cluster",
 		Risk: "Patroni cancels that work. After a cancelled pg_rewind the data directory is unusable, and Patroni may delete it",
 	}, {
 		Name: "postgres-leader",
