@@ -169,8 +169,8 @@ func (r *run) awaitEarlierCommand(ctx context.Context, scope view.Scope, a plan.
 	return r.look(ctx, scope)
 }
 
-// mayMeetCommand reports whether an action is a command, or needs the data of a stopped member on a host that has
-// ever run one.
+// mayMeetCommand reports whether an action is a command, or needs the data of a stopped member on a host that may
+// ever have run one.
 func (r *run) mayMeetCommand(ctx context.Context, a plan.Act) (bool, error) {
 	name := plan.HostOfAct(a)
 	if plan.KindOf(a) == plan.ActCommand {
@@ -180,8 +180,8 @@ func (r *run) mayMeetCommand(ctx context.Context, a plan.Act) (bool, error) {
 		return false, nil
 	}
 	facts, err := r.observer.QueryHost(ctx, r.view, name, host.Question{Globs: []string{host.CommandLog}})
-	if err != nil { // the action reports a host that does not answer
-		return false, ctx.Err()
+	if err != nil { // a command may be why the host is slow; the action reports one that is down
+		return r.view.HostOrZero(name).Reachable(), ctx.Err()
 	}
 	return len(facts.Globs[host.CommandLog]) > 0, nil
 }

@@ -224,3 +224,15 @@ func TestProceduresWaitForTheCommandOfAKilledRun(t *testing.T) {
 		})
 	}
 }
+
+func TestStartWaitsForTheCommandOnAHostThatMissesAQuestion(t *testing.T) {
+	onSite(t, func(s *site) {
+		other := s.otherAdmin()
+		s.killInBlock()
+		s.PutFile(b, host.CommandLog, "")
+		s.World.Machines[b].FailsGlob = host.CommandLog
+		s.World.Sent = nil
+		s.MustAs(other(), procedure.StartMember{Hosts: []string{b}})
+		require.Regexp(t, "(?s)wait until no command runs on "+b+".*systemctl start", strings.Join(s.World.Sent, "\n"))
+	})
+}

@@ -67,6 +67,9 @@ func (h *Host) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 	}
 	m := h.m
 	defer m.W.Mu.Unlock()
+	if m.FailsGlob != "" && slices.Contains(q.Globs, m.FailsGlob) {
+		return host.Facts{}, fmt.Errorf("%w: connection reset", host.ErrUnreachable)
+	}
 	f := host.Facts{
 		Clock: time.Now().Add(m.Skew), BootID: fmt.Sprintf("boot-%s-%d", m.Name, m.Boot),
 		Units: map[string]host.Unit{}, Files: map[string]host.File{}, Sums: map[string]string{}, Dirs: map[string]host.Dir{},

@@ -19,7 +19,8 @@ type Machine struct {
 	EtcdPackage    host.PackagedFile
 	PrivateAddress string // if set, the address in Name reaches the host through NAT
 
-	Platform string // empty for the usual one
+	Platform  string // empty for the usual one
+	FailsGlob string // a question with this pattern gets no answer
 
 	W            *world
 	Name         string
