@@ -14,12 +14,8 @@ import (
 // coverWholeList makes the digest of an outline depend on every step as the user has written it, and on what a
 // built-in procedure would take from the inventory, whether it could be planned or not.
 func (e *execution) coverWholeList(pl *plan.Plan, v view.View) {
-	var values []string
-	for _, s := range slices.Concat(e.list.steps, e.list.finalSteps) {
-		values = append(values, fmt.Sprintln(s.id, s.host, s.title, s.details, s.isOnce, s.isInEveryRun, s.timeout))
-		if s.output != nil {
-			values = append(values, fmt.Sprint("secret output: ", s.output.isSecret))
-		}
+	values := []string{e.listText()}
+	for _, s := range e.allSteps() {
 		if !s.changesMembers() {
 			continue
 		}
@@ -39,6 +35,24 @@ func (e *execution) coverWholeList(pl *plan.Plan, v view.View) {
 	}
 }
 
+// listText has the steps, those of Finally and the required checks, as the user has written them.
+func (e *execution) listText() string {
+	var text strings.Builder
+	for _, s := range e.allSteps() {
+		isFinal := slices.Contains(e.list.finalSteps, s)
+		isSecret := s.output != nil && s.output.isSecret
+		fmt.Fprintf(&text, "%q %q %q %q ", s.id, s.host, s.title, s.details)
+		fmt.Fprintln(&text, isFinal, s.isOnce, s.isInEveryRun, s.output != nil, isSecret)
+		if s.kind != readyMadeStep { // that of a switchover follows from an observation
+			fmt.Fprintln(&text, s.timeout)
+		}
+	}
+	for _, q := range e.list.requirements {
+		fmt.Fprintf(&text, "%q %q %q %q %d\n", q.Name, q.observedHost(), q.Prefix, q.details, len(q.later))
+	}
+	return text.String()
+}
+
 // settingsInUse returns the inventory's settings by host, if a step could apply them.
 func (e *execution) settingsInUse(v view.View) map[string]string {
 	isProcedure := func(s *Step) bool { return s.kind == builtInStep && !s.isSnapshot() }
@@ -54,17 +68,39 @@ func (e *execution) settingsDigest(v view.View) string {
 	return plan.Digest(strings.Join(distinct, "\n\n"))
 }
 
+// memberDigests returns a digest of the address and the settings of each member's host.
+func (e *execution) memberDigests(v view.View) map[string]string {
+	settings := e.settingsInUse(v)
+	digests := map[string]string{}
+	for _, h := range v.Wanted.Hosts {
+		digests[h.Name] = plan.Digest(v.Spec(h.Name).Addr + "\n" + settings[h.Name])
+	}
+	return digests
+}
+
 // noteReview keeps the digest with which a run begins, for its record.
 func (e *execution) noteReview(outline plan.Plan, v view.View) {
 	if !e.isSaved {
-		e.record.Review = statedir.Review{Plan: outline.Digest(v), Settings: e.settingsDigest(v)}
+		e.record.Review = statedir.Review{
+			Plan:     outline.Digest(v),
+			List:     plan.Digest(e.listText()),
+			Settings: e.settingsDigest(v),
+			Members:  e.memberDigests(v),
+		}
 	}
 }
 
-// FirstDigest implements engine.Sequence. A continued run has the steps of the first, or it is refused.
+// FirstDigest implements engine.Sequence. A run may continue with other checks, another Finally or another
+// inventory, but not on the strength of the first review.
 func (e *execution) FirstDigest(v view.View) string {
-	if !e.isSaved || e.record.Review.Settings != e.settingsDigest(v) {
+	review := e.record.Review
+	if !e.isSaved || review.List != plan.Digest(e.listText()) || review.Settings != e.settingsDigest(v) {
 		return ""
 	}
-	return e.record.Review.Plan
+	for name, now := range e.memberDigests(v) {
+		if reviewed, wasMember := review.Members[name]; wasMember && reviewed != now {
+			return ""
+		}
+	}
+	return review.Plan
 }

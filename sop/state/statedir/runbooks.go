@@ -45,8 +45,10 @@ type Runbook struct {
 
 // A Review has the digests with which a runbook began.
 type Review struct {
-	Plan     string `json:"plan"`     // the value for -expect
-	Settings string `json:"settings"` // of what the inventory asks of the members
+	Plan     string            `json:"plan"`              // the value for -expect
+	List     string            `json:"list"`              // of the steps and the checks
+	Settings string            `json:"settings"`          // of what the inventory asks of the members
+	Members  map[string]string `json:"members,omitempty"` // of the address and the settings of each, by host
 }
 
 // A RunbookStep is a step in a Runbook. ID, Host and Digest identify it, and Title is for people.
