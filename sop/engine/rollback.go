@@ -45,6 +45,9 @@ func (r rollback) undo(ctx context.Context, name string, c statedir.Change, v vi
 				"run the same command again"))
 		}
 	}
+	if r.part != nil {
+		c.Failure.Found = r.part.redact(c.Failure.Found)
+	}
 	if err := r.observer.StateDir().RecordChange(name, &c); err != nil {
 		return v, err
 	}

@@ -67,6 +67,7 @@ type Parts interface {
 type partOf struct {
 	title     string   // of the Sequence
 	announced []string // the warnings that it has journaled
+	redact    func(text string) string
 	isCleanUp bool
 }
 
@@ -259,7 +260,7 @@ func (p *partRunner) run(ctx context.Context, r *Runner, part plan.Procedure) (R
 func (p *partRunner) newRunner() *Runner {
 	r := *p.whole.Runner
 	r.Expect = ""
-	r.part = &partOf{title: p.whole.procedure.String(), announced: p.announced}
+	r.part = &partOf{title: p.whole.procedure.String(), announced: p.announced, redact: p.whole.sequence.Redact}
 	if r.Agree != nil {
 		r.Agree = p.agree
 	}

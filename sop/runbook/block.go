@@ -138,7 +138,7 @@ func (p *part) reconcile(v view.View) {
 	for _, s := range p.steps {
 		isRepeated := s.progress.State == statedir.StepDone && !s.isOnce
 		if isRepeated || s == stop || (s.kind == rebootStep && s.isBegun()) {
-			s.progress = statedir.StepProgress{}
+			s.reset()
 		}
 	}
 }

@@ -339,6 +339,9 @@ func (e *execution) evaluate(c Check, v view.View) error {
 		}
 	}
 	err := e.callHolds(c, state)
+	if err != nil && e.Redact(err.Error()) != err.Error() { // a dry run prints it too
+		err = errors.New(e.Redact(err.Error()))
+	}
 	return cmp.Or(unread, err)
 }
 

@@ -348,6 +348,9 @@ func (e *execution) startMember(ctx context.Context, name string, v view.View) e
 
 // runFinalSteps tries each step of Finally as a part of its own.
 func (e *execution) runFinalSteps(ctx context.Context) error {
+	for _, o := range e.outputs {
+		o.isForFinally = true
+	}
 	var failures []error
 	for _, p := range e.finalParts() {
 		e.noteChange()

@@ -27,6 +27,9 @@ type Output struct {
 	step     *Step
 	number   int // in its list
 	isSecret bool
+	// isForFinally is set once only the steps of Finally remain. They get the last output of a step that is to be
+	// repeated, because they may have to undo what it has done.
+	isForFinally bool
 }
 
 // maxOutput keeps a record small. It is written at every step.
@@ -50,7 +53,7 @@ func (s *Step) keepOutput(isSecret bool) *Output {
 // Text returns the output. Call it in a Check, or in the function of Local or Etcd, and return its error: a
 // required check then waits for its turn, instead of refusing the run before the command has run.
 func (o *Output) Text() (string, error) {
-	if o.step.progress.State != statedir.StepDone {
+	if o.step.progress.State != statedir.StepDone && !(o.isForFinally && o.step.awaitsRepeat()) {
 		return "", missingOutput{o.step}
 	}
 	return o.step.progress.Output, nil
@@ -238,6 +241,7 @@ func textOf(f host.File) (string, error) {
 
 // Redact implements engine.Sequence. A message may have only some lines of a secret, or have it in Go's quotes.
 func (e *execution) Redact(text string) string {
+	var secrets []string
 	for _, o := range e.outputs {
 		if !o.isSecret {
 			continue
@@ -245,9 +249,14 @@ func (e *execution) Redact(text string) string {
 		for line := range strings.Lines(o.step.progress.Output) {
 			if line = strings.TrimSpace(line); line != "" {
 				quoted := strconv.Quote(line)
-				text = strings.NewReplacer(quoted[1:len(quoted)-1], "(secret)", line, "(secret)").Replace(text)
+				secrets = append(secrets, quoted[1:len(quoted)-1], line)
 			}
 		}
 	}
-	return text
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // one may be a part of another
+	var pairs []string
+	for _, secret := range secrets {
+		pairs = append(pairs, secret, "(secret)")
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
 }

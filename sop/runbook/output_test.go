@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/runbook"
+	"github.com/etcdrill/etcdrill/sop/state/statedir"
 )
 
 const outputFile, inputFile = "/run/etcdrill-output", "/run/etcdrill-input-0"
@@ -197,4 +198,85 @@ func TestOutputStaysTextInAShell(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "["+value+"][][a b'"+value+"$x]", string(printed))
 	require.NoFileExists(t, filepath.Join(dir, filepath.Base(inputFile)))
+}
+
+// logsIn fails in a block with a message that has its secret, and revokes that in Finally.
+func (s *site) logsIn(secret string) call {
+	s.prints(secret)
+	return call{list: func(r *runbook.Runbook) {
+		var token *runbook.Output
+		r.WhileStopped(b, func() {
+			token = r.Command("token", b, "token").SecretOutput()
+			r.Local("login", func(context.Context) error { return fmt.Errorf("the token %s is wrong", secret) })
+		})
+		r.Finally(func() { r.Local("revoke", s.uses("revoke", token)) })
+	}}
+}
+
+// A failure starts the member, so that the steps of the block are no longer done.
+func TestFinallyHasTheOutputOfAFailedBlock(t *testing.T) {
+	for _, secret := range []string{"hunter2", ""} {
+		onSite(t, func(s *site) {
+			s.mustFail(s.logsIn(secret))
+			require.Equal(t, []string{"revoke " + secret}, s.log)
+		})
+	}
+}
+
+func TestFailedBlockKeepsItsSecret(t *testing.T) {
+	for _, secret := range []string{"hunter2", "key\nkey-hunter2"} {
+		onSite(t, func(s *site) {
+			o := s.mustFail(s.logsIn(secret))
+			require.NotContains(t, o.text+o.op.Transcript(), "hunter")
+		})
+	}
+}
+
+func TestRecordOfARollbackHasNoSecret(t *testing.T) {
+	onSite(t, func(s *site) {
+		book := s.logsIn("hunter2")
+		dir, others := s.Operator().Site.StateDir(), s.World.Hazards
+		var duringRollback map[string]statedir.Change
+		s.World.Hazards = func(where, what string) fake.Fault {
+			if strings.HasPrefix(what, "systemctl restart") {
+				duringRollback, _ = dir.Changes() // an error leaves it empty
+			}
+			return others(where, what)
+		}
+		s.mustFail(book)
+		require.NotNil(t, duringRollback[b].Failure)
+		require.Contains(t, duringRollback[b].Failure.Found, "the token (secret) is wrong")
+	})
+}
+
+func TestDryRunOfAnUnfinishedRunShowsNoSecret(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.prints("hunter2")
+		book := call{list: func(r *runbook.Runbook) {
+			r.Require(isVersion("", r.Command("token", a, "token").SecretOutput()))
+			r.Put("/done", "")
+		}}
+		s.mustFail(book)
+		pl, v := s.dryRun(book)
+		require.Equal(t, `it is "(secret)"`, pl.Objections(v)[0].Found)
+	})
+}
+
+func TestOutputOfAStepThatIsRepeatedIsOnlyForFinally(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.prints("17")
+		wanted := "17"
+		book := call{list: func(r *runbook.Runbook) {
+			r.Local("first", s.function("first")).EveryRun()
+			id := r.Command("silence", a, "silence").EveryRun().Output()
+			r.Require(isVersion(wanted, id))
+			r.Local("last", s.function("last")).EveryRun()
+			r.Finally(func() { r.Local("unsilence", s.uses("unsilence", id)) })
+		}}
+		s.killAt(book, "last", "began")
+		s.takeLog()
+		s.failing["first"], wanted = true, "18"
+		s.mustFail(book)
+		require.Equal(t, []string{"first", "unsilence 17"}, s.log)
+	})
 }

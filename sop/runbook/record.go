@@ -173,7 +173,7 @@ func (e *execution) resume(list *Runbook, v view.View) error {
 	if slices.ContainsFunc(list.steps, isUnfinished) {
 		for _, s := range list.steps {
 			if s.isInEveryRun && s.progress.State == statedir.StepDone {
-				s.progress = statedir.StepProgress{}
+				s.reset()
 			}
 		}
 	}

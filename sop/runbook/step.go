@@ -125,6 +125,19 @@ func (s *Step) hadNothingToDo() bool {
 	return s.progress.State == statedir.StepDone && s.progress.Began.IsZero()
 }
 
+// reset makes a step pending again. It keeps its output until it begins, for Finally and for Redact.
+func (s *Step) reset() {
+	if s.output == nil {
+		s.progress = statedir.StepProgress{}
+	}
+	s.progress.State = statedir.StepPending
+}
+
+// awaitsRepeat reports whether a step with an output was done, and has been reset.
+func (s *Step) awaitsRepeat() bool {
+	return s.progress.State == statedir.StepPending && !s.progress.Began.IsZero()
+}
+
 // describe names the step in a record and in messages.
 func (s *Step) describe() string {
 	if s.host == "" || strings.Contains(s.title, s.host) {
