@@ -120,6 +120,7 @@ func TestCustomTarget(t *testing.T) {
 		{"mage patchHosts -resume=abandon", 0, "patchHosts: done"},
 		{"UPGRADE='etcdutl version' mage patchHosts -skip=10.10.10.10,10.10.10.12", 0, "10.10.10.12: done"},
 		{"mage drain 10.10.10.11", 0, "drain 10.10.10.11: done"},
+		{"mage patchHosts -skip=10.10.10.1", 2, `has\s+no\s+such\s+host`},
 		{"mage patchHosts -skip=10.10.10.10,10.10.10.11", 3, "safeguard votes"},
 		{"mage status", 0, "my own status"},
 		{"mage etcdrill drain --json 10.10.10.11", 0, `"procedure":"drain 10.10.10.11"`},

@@ -15,9 +15,14 @@ var upgrade = "apt-get update && " +
 var PatchHosts = runbook.New("patchHosts", "patches and reboots the hosts of etcd and PostgreSQL", func(r *runbook.Runbook) {
 	group := r.Group(r.Option("group", "all", "patch only the hosts of this group of the inventory"))
 	skipped := strings.Split(r.Option("skip", "", "hosts to leave out, comma separated"), ",")
+	for _, host := range skipped {
+		if host != "" && !slices.Contains(r.Group("all"), host) {
+			r.Reject("-skip names %q, and the inventory has no such host", host)
+		}
+	}
 	members := r.Members()
 	for _, host := range primariesLast(r) {
-		if !slices.Contains(group, host) || slices.Contains(skipped, host) || r.Var(host, "patch_hold", "false") == "true" {
+		if !slices.Contains(group, host) || slices.Contains(skipped, host) || r.Var(host, "patch_hold", "false") != "false" {
 			continue
 		}
 		patch := func() {
