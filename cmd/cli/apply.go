@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/engine"
@@ -83,14 +84,34 @@ func newApplyRecord(p reconcile.Procedure, res engine.Result, refused error) app
 		if !f.IsPlanned {
 			continue
 		}
-		part := f.Plan.Record(d.Command, f.View)
+		part := recordOfCommand(f)
 		record.Warnings = textfmt.AppendNew(record.Warnings, part.Warnings...)
-		for _, step := range part.Steps {
-			step.Stage = d.Command + ": " + step.Stage
-			record.Steps = append(record.Steps, step)
-		}
+		record.Steps = append(record.Steps, part.Steps...)
 	}
 	return record
+}
+
+func recordOfCommand(f reconcile.Forecast) plan.PlanRecord {
+	record := f.Plan.Record(f.CommandLine(), f.View)
+	for i, step := range record.Steps {
+		record.Steps[i].Stage = f.CommandLine() + ": " + step.Stage
+	}
+	return record
+}
+
+// preflightOfApply has the steps that a twin must take too. All its users have the lab's password, so it changes none.
+func preflightOfApply(p reconcile.Procedure, res engine.Result) rehearse.Preflight {
+	pre := rehearse.Preflight{Plan: newApplyRecord(p, res, nil).PlanRecord}
+	pre.Plan.Steps = nil
+	for _, f := range p.Forecasts() {
+		switch {
+		case f.Kind == reconcile.Passwords:
+			pre.ChangesPasswords = !f.IsDone
+		case f.IsPlanned:
+			pre.Plan.Steps = append(pre.Plan.Steps, recordOfCommand(f).Steps...)
+		}
+	}
+	return pre
 }
 
 func (s *session) differencesText(p reconcile.Procedure, res engine.Result, record applyRecord) string {

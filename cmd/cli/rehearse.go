@@ -161,10 +161,10 @@ func (s *session) preflight(ctx context.Context, p plan.Procedure) (pre rehearse
 	r := engine.Runner{Site: s.site, Waive: waived(s.call), Poll: 50 * time.Millisecond}
 	res, err := r.Preflight(ctx, p)
 	if err == nil {
-		pre.Plan = res.Plan.Record(p.String(), res.View, r.Waive...)
 		if apply, isApply := plan.ProcedureAs[reconcile.Procedure](p); isApply {
-			pre.Plan = newApplyRecord(apply, res, nil).PlanRecord
+			return preflightOfApply(apply, res)
 		}
+		pre.Plan = res.Plan.Record(p.String(), res.View, r.Waive...)
 		return pre
 	}
 	if refusal, ok := errors.AsType[*plan.Refusal](err); ok {

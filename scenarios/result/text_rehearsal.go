@@ -60,6 +60,8 @@ func workOf(entry string) string {
 		return "the " + entry
 	case plan.StepID(id) == plan.StepRestart:
 		return "a member's restart for the clients"
+	case plan.StepID(id) == plan.StepChangePassword:
+		return "the change of passwords"
 	case BacksUpFile(plan.StepID(id)):
 		return "the backup of a replaced file"
 	}

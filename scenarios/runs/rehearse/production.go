@@ -43,6 +43,8 @@ type Preflight struct {
 	Problem   string `json:"problem,omitempty"`
 	Status    int    `json:"status"`
 	Safeguard string `json:"safeguard,omitempty"` // the one that would refuse
+	// ChangesPasswords is set if the run also changes passwords, and Plan lacks those steps.
+	ChangesPasswords bool `json:"-"`
 }
 
 // PreflightHook is the environment variable that makes a dry run in a lab print its Preflight
@@ -174,6 +176,9 @@ const PlanCheck = "same-as-production"
 func (rh *rehearsal) compareWithProduction(sum *result.Summary) {
 	for _, s := range slices.Concat(rh.leftOut, rh.backupsLeftOut) {
 		sum.NotRehearsed = append(sum.NotRehearsed, string(s.ID)+" "+s.Host)
+	}
+	if rh.production != nil && rh.production.Preflight.ChangesPasswords {
+		sum.NotRehearsed = append(sum.NotRehearsed, string(plan.StepChangePassword))
 	}
 	for _, name := range rh.settingsLeftOut {
 		sum.NotRehearsed = append(sum.NotRehearsed, result.SettingNotRehearsed+name)

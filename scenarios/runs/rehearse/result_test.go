@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -172,7 +173,7 @@ func concluded(t *testing.T, twin *rehearsal) result.Summary {
 	for i := range 30 {
 		sum.Changes = append(sum.Changes, result.Change{Kind: "files", Text: fmt.Sprint("changed /etc/", i)})
 	}
-	twin.production = &Production{}
+	twin.production = cmp.Or(twin.production, &Production{})
 	twin.compareWithProduction(&sum)
 	sum.Next = twin.nextSteps(RehearseSpec{Args: []string{"addMember", "h", "-rehearse", "-tunnel", "-lab=embedded"}}, sum)
 	return sum
@@ -191,6 +192,11 @@ next, run it on production: etcdrill addMember h -tunnel
 `), text)
 		require.Equal(t, verbose, strings.Count(text, "\n") > 12, text)
 	}
+}
+
+func TestVerdictNamesAChangeOfPasswordsAsNotRehearsed(t *testing.T) {
+	twin := &rehearsal{production: &Production{Preflight: Preflight{ChangesPasswords: true}}}
+	require.Contains(t, twin.resultText(concluded(t, twin), 12, false), "pass (not rehearsed: the change of passwords)\n")
 }
 
 func TestClustersThatWereLeftOutAreNamed(t *testing.T) {

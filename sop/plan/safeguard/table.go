@@ -21,8 +21,9 @@ var topics = []struct {
 		Show:   advice.Status(),
 		ByHand: show.Call(advice.Run(advice.TargetInventoryCheck)),
 	}, {
-		Name:   "inventory-clients",
-		Checks: "refuses if etcdrill cannot read a part of the inventory that describes the hosts of etcd's clients",
+		Name: "inventory-clients",
+		Checks: "refuses if etcdrill cannot read a part of the inventory that describes the hosts of etcd's clients. " +
+			"`apply` is also refused if the inventory lacks the host of a running Patroni",
 		Risk:   "clients that the inventory does not show are neither checked nor updated, and may lose access to etcd",
 		ByHand: show.Call(advice.Run(advice.TargetInventoryCheck)),
 	}, {
@@ -38,13 +39,15 @@ var topics = []struct {
 	}, {
 		Name: "inventory-agrees",
 		Checks: "refuses if the inventory and the member list name different hosts. The host that you add or remove " +
-			"may differ. You cannot waive this safeguard for `createCluster`, `destroyCluster` or `purgeCluster`",
+			"may differ. You cannot waive this safeguard for `createCluster`, `destroyCluster` or `purgeCluster`. " +
+			"`apply` is refused if the inventory seems to be old, or lacks more than half of the members",
 		Risk:   "clients would be given endpoints of hosts that are not members, or would miss some members",
 		ByHand: show.Shell("etcdctl member list"),
 	}, {
 		Name: "remembered-cluster",
 		Checks: "refuses if the cluster ID differs from the one that etcdrill has recorded for this inventory. It " +
-			"also refuses if the revision is lower than in the last run",
+			"also refuses if the revision is lower than in the last run. " +
+			"`apply` is also refused if `etcd_cluster` and `etcd_seq` do not match a member's name",
 		Risk:   "the procedure would run on a different cluster than the one this inventory was last used with",
 		ByHand: show.Shell("etcdctl endpoint status -w json"),
 	}, {
@@ -335,7 +338,7 @@ var topics = []struct {
 		Name: "moved-away",
 		Checks: "refuses `createCluster` and `restore` if the cluster has moved to hosts that have etcd or cannot be " +
 			"asked. It also refuses `createCluster` on empty hosts if an earlier cluster is recorded for this " +
-			"inventory",
+			"inventory, and `apply -create` if a host has a Patroni",
 		Risk:   "a second cluster starts beside one that is still running on other hosts",
 		ByHand: show.Shell(shell.Comment("etcdctl member list", "on the hosts that etcdctl.sh lists")),
 	}, {
@@ -397,8 +400,9 @@ var topics = []struct {
 			"to restore a snapshot that takes more than 80 % of the quota",
 		ByHand: show.OnHost("grep quota %s", show.Conf()),
 	}, {
-		Name:   "quota-after-restart",
-		Checks: "refuses an upgrade or a downgrade if a member's configured quota is smaller than its database",
+		Name: "quota-after-restart",
+		Checks: "refuses an upgrade or a downgrade if a member's configured quota is smaller than its database, " +
+			"and `apply` if it would lower the quota to near the database's size",
 		ByHand: show.OnHost("grep quota %s", show.Conf()),
 	}, {
 		Name: "same-hash",
@@ -445,7 +449,8 @@ var topics = []struct {
 	}, {
 		Name: "inventory-settings",
 		Checks: "refuses if `etcd_extra_config` has an invalid value, or a key that is not a cluster-wide setting of " +
-			"etcd. It also refuses if hosts differ in a variable or a setting that must be equal on all members",
+			"etcd. It also refuses if hosts differ in a variable or a setting that must be equal on all members. " +
+			"`apply` is also refused if it would change `etcd_scheme`, or turn a protection off",
 		ByHand: show.Shell("etcdctl member list"),
 	}, {
 		Name: "settings-editable",
@@ -474,7 +479,7 @@ var topics = []struct {
 		Lasting: true,
 	}, {
 		Name:    "not-older",
-		Checks:  "refuses an upgrade if a member already runs a newer version than VERSION",
+		Checks:  "refuses an upgrade if a member already runs a newer version than VERSION, or than `etcd_version` for `apply`",
 		Show:    advice.Shell("etcdctl endpoint status --cluster -w table"),
 		Lasting: true,
 	}, {
