@@ -236,3 +236,19 @@ func TestStartWaitsForTheCommandOnAHostThatMissesAQuestion(t *testing.T) {
 		require.Regexp(t, "(?s)wait until no command runs on "+b+".*systemctl start", strings.Join(s.World.Sent, "\n"))
 	})
 }
+
+func TestFinallyThatDoesSomethingElseDoesNotEndTheRun(t *testing.T) {
+	onSite(t, func(s *site) {
+		book := func(id, key, resume string) call {
+			return call{resume: resume, list: func(r *runbook.Runbook) {
+				s.twoFunctions(r)
+				r.Finally(func() { r.Command(id, b, "undrain", key) })
+			}}
+		}
+		s.killAt(book("undrain", "x", ""), "second", "began")
+		for _, resume := range []string{"abandon", "start-over"} {
+			s.mustRefuse(book("undrain", "y", resume), safeguard.RunbookRecord, "no longer in the list")
+			s.mustRefuse(book("other", "x", resume), safeguard.RunbookRecord, "no longer in the list")
+		}
+	})
+}

@@ -173,3 +173,43 @@ func TestRebootDoesNotInterruptARewind(t *testing.T) {
 		require.Empty(t, s.stopped())
 	})
 }
+
+func TestLaterSwitchOverWaitsForAReplicaThatComesBack(t *testing.T) {
+	onDatabase(t, []string{a, b}, func(s *site, pg *fake.Postgres) {
+		setDown := func(isDown bool) {
+			s.World.Mu.Lock()
+			defer s.World.Mu.Unlock()
+			s.patroni(b).Patroni.Down = isDown
+		}
+		s.mustRun(call{list: func(r *runbook.Runbook) {
+			r.Local("restart-replica", func(context.Context) error {
+				setDown(true)
+				time.AfterFunc(3*time.Minute, func() { setDown(false) })
+				return nil
+			})
+			r.SwitchOver(a)
+		}})
+		require.Equal(t, b, pg.Leader)
+	})
+}
+
+func TestWaiverDoesNotEndASwitchOverWhosePatroniFallsSilent(t *testing.T) {
+	onDatabase(t, []string{a, b}, func(s *site, _ *fake.Postgres) {
+		s.patroni(b).Patroni.Lacks = 100
+		time.AfterFunc(time.Minute, func() {
+			s.World.Mu.Lock()
+			defer s.World.Mu.Unlock()
+			s.patroni(a).Patroni.Silent = true
+		})
+		o := s.mustFail(call{list: vacate, waive: []string{"not-primary:" + a}})
+		require.ErrorContains(t, o.err, "the switchover has not ended")
+		require.NotContains(t, strings.Join(s.log, " "), "reboot")
+	})
+}
+
+func TestSwitchOverInABlockIsAMistake(t *testing.T) {
+	onSite(t, func(s *site) {
+		o := s.run(call{list: func(r *runbook.Runbook) { r.WhileStopped(a, func() { r.SwitchOver(a) }) }})
+		require.ErrorContains(t, o.err, "SwitchOver cannot be inside")
+	})
+}
