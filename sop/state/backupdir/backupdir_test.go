@@ -36,7 +36,10 @@ type state struct {
 func healthy(revision int64) state { return state{cluster: 1, revision: revision, keys: 8} }
 
 // snapshotOf returns a snapshot with a write at each revision.
-func snapshotOf(t *testing.T, s state) []byte {
+func snapshotOf(t *testing.T, s state) []byte { return compactedSnapshotOf(t, s, 0) }
+
+// compactedSnapshotOf keeps only the first write of those before a revision.
+func compactedSnapshotOf(t *testing.T, s state, compacted int64) []byte {
 	path := filepath.Join(t.TempDir(), "db")
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	require.NoError(t, err)
@@ -44,6 +47,9 @@ func snapshotOf(t *testing.T, s state) []byte {
 		bucket, err := tx.CreateBucket([]byte("key"))
 		require.NoError(t, err)
 		for revision := range s.revision + 1 {
+			if revision > 1 && revision < compacted {
+				continue
+			}
 			value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("key"), Value: []byte(s.value), ModRevision: revision})
 			require.NoError(t, err)
 			key := append(binary.BigEndian.AppendUint64(nil, uint64(revision)), "_\x00\x00\x00\x00\x00\x00\x00\x00"...)
@@ -61,16 +67,21 @@ func snapshotOf(t *testing.T, s state) []byte {
 // save adds a backup as a run does, with a clock that goes back, and deletes what has expired.
 func save(t *testing.T, path string, keep int, s state) view.Saved {
 	t.Helper()
+	return saveCompacted(t, path, keep, s, 0)
+}
+
+func saveCompacted(t *testing.T, path string, keep int, s state, compacted int64) view.Saved {
+	t.Helper()
 	dir, err := backupdir.Lock(t.Context(), path)
 	require.NoError(t, err)
 	defer dir.Unlock()
 	name, err := backupdir.NewName(time.Unix(2e9-3600*s.revision, 0), rand.Reader)
 	require.NoError(t, err)
-	file, content := filepath.Join(path, name), snapshotOf(t, s)
+	file, content := filepath.Join(path, name), compactedSnapshotOf(t, s, compacted)
 	require.NoError(t, os.WriteFile(file, content, 0o600))
 	saved, err := snapshotfile.VerifySnapshot(file)
 	require.NoError(t, err)
-	saved.ClusterID, saved.Keys = s.cluster, s.keys
+	saved.ClusterID, saved.Keys, saved.Compacted = s.cluster, s.keys, compacted
 	saved.Series, err = dir.NextInSeries(saved, bytes.NewReader(content))
 	require.NoError(t, err)
 	record, err := json.Marshal(saved)
@@ -126,6 +137,19 @@ func TestWhichBackupsStay(t *testing.T) {
 			require.Equal(t, c.newest, newest.Revision)
 			require.Equal(t, c.newest == 0, err != nil, "%v", err)
 		})
+	}
+}
+
+// Two sites with the same addresses and the same token have one cluster ID, as has a cluster that is installed again.
+func TestCompactionHidesNoOtherHistory(t *testing.T) {
+	for value, stay := range map[string][]int64{"": {103, 104}, "other": {20, 30, 103, 104}} {
+		dir := t.TempDir()
+		save(t, dir, 2, healthy(20))
+		save(t, dir, 2, healthy(30))
+		for revision := int64(101); revision <= 104; revision++ {
+			saveCompacted(t, dir, 2, state{1, revision, 8, value}, revision)
+		}
+		require.Equal(t, stay, revisionsIn(t, dir), "with the value %q", value)
 	}
 }
 

@@ -3,6 +3,7 @@ package backupdir
 import (
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -31,7 +32,7 @@ func (d *Locked) NextInSeries(saved view.Saved, content io.ReaderAt) (*view.Seri
 	}
 	next.Number = previous.Series.Number + 1
 	next.Generation = previous.Series.Generation
-	if !continues(saved, previous, sums) {
+	if !continues(saved, content, previous, sums) {
 		next.Generation++
 	}
 	return next, nil
@@ -39,12 +40,26 @@ func (d *Locked) NextInSeries(saved view.Saved, content io.ReaderAt) (*view.Seri
 
 // continues reports whether a snapshot has the history of an earlier one. A cluster that is installed again
 // with the same token has the same ID, and its revision soon passes that of a small cluster.
-func continues(saved, previous view.Saved, sums map[int64]uint32) bool {
+func continues(saved view.Saved, content io.ReaderAt, previous view.Saved, sums map[int64]uint32) bool {
 	if saved.StoreRevision() < previous.StoreRevision() {
 		return false
 	}
-	isCompacted := previous.Revision <= saved.Compacted
-	return isCompacted || sums[previous.Revision] == previous.Series.LastWrite
+	if isCompacted := previous.Revision <= saved.Compacted; isCompacted {
+		return !contradicts(saved, content, previous)
+	}
+	return sums[previous.Revision] == previous.Series.LastWrite
+}
+
+// contradicts reports whether a snapshot has old writes that an earlier backup lacks. One that cannot be read, as
+// after it was moved or compressed, shows nothing.
+func contradicts(saved view.Saved, content io.ReaderAt, previous view.Saved) bool {
+	f, err := os.Open(previous.Path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	shares, err := datadir.SharesOldWrites(content, saved.Bytes, f, previous.Bytes, previous.Revision)
+	return err == nil && !shares
 }
 
 // Replaces reports whether a backup is a later state of another's data, and has not lost most of its keys.

@@ -24,3 +24,36 @@ func RevisionSums(snapshot io.ReaderAt, size int64, revisions ...int64) (map[int
 	})
 	return sums, err
 }
+
+// comparedWrites limits the memory of SharesOldWrites.
+const comparedWrites = 1000
+
+// SharesOldWrites reports whether an earlier snapshot, whose revision is given, has the oldest writes of a later one.
+// A write that has outlasted the later one's compactions has also outlasted those before.
+func SharesOldWrites(later io.ReaderAt, laterSize int64, earlier io.ReaderAt, earlierSize, revision int64) (bool, error) {
+	unmatched := map[string]uint32{}
+	err := walkPuts(later, laterSize, func(key, value []byte) {
+		if int64(binary.BigEndian.Uint64(key)) <= revision && len(unmatched) < comparedWrites {
+			unmatched[string(key)] = crc32.ChecksumIEEE(value)
+		}
+	})
+	if err != nil {
+		return false, err
+	}
+	err = walkPuts(earlier, earlierSize, func(key, value []byte) {
+		if sum, isOld := unmatched[string(key)]; isOld && sum == crc32.ChecksumIEEE(value) {
+			delete(unmatched, string(key))
+		}
+	})
+	return len(unmatched) == 0, err
+}
+
+// walkPuts leaves out deletions, which not every release compacts alike.
+func walkPuts(snapshot io.ReaderAt, size int64, visit func(key, value []byte)) error {
+	return boltfile.Walk(snapshot, size-sha256.Size, func(bucket, key, value []byte) error {
+		if string(bucket) == "key" && len(key) == revisionBytes {
+			visit(key, value)
+		}
+		return nil
+	})
+}
