@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
@@ -43,6 +44,8 @@ func activationBy(s plan.Step, own map[string]ownEdits, v view.View) plan.Activa
 		return plan.Activation{NeedsRoot: len(observe.MissingWithoutRoot(v)) > 0}
 	case plan.RenewCert: // expired certificates make it another plan
 		return plan.Activation{NeedsRoot: view.CheckReadableOn(v, a.Host, v.LayoutOn(a.Host).Cert) != nil}
+	case plan.ChangePassword:
+		return replacedPasswords(v, plan.AccountOf(v, a.User))
 	case plan.Install:
 		if a.File == view.Conf {
 			return copiedSettings(v, a)
@@ -53,6 +56,30 @@ func activationBy(s plan.Step, own map[string]ownEdits, v view.View) plan.Activa
 		}
 	}
 	return plan.Activation{}
+}
+
+// replacedPasswords has a digest of the old and the new password. Otherwise one review would fit every change of a
+// password, also the way back to one that has leaked. The plan's digest gets published, so the salt is the members'
+// boot IDs, which cannot be read without a login to their hosts.
+func replacedPasswords(v view.View, a plan.Account) plan.Activation {
+	var salt, old []string
+	for _, m := range v.MembersByHost() {
+		if id := v.HostOrZero(v.HostOf(m)).Facts.BootID; id != "" {
+			salt = append(salt, id)
+		}
+	}
+	if len(salt) == 0 {
+		return plan.Activation{NeedsRoot: true}
+	}
+	if a.User == view.RootName {
+		old = append(old, v.RootPassword())
+	}
+	for _, c := range a.Clients {
+		if c.User == a.User {
+			old = textfmt.AppendNew(old, c.Password)
+		}
+	}
+	return plan.Activation{Values: []string{plan.Digest(fmt.Sprintf("%q %q %q", salt, old, a.Password))}}
 }
 
 // ownEdits are the changes that a plan makes on one host.

@@ -93,6 +93,9 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		rootPasswordGiven(),
 		versionsAllowMemberList(),
 	)
+	if v.WantedRootPassword() == pigstysRootPassword {
+		needs = append(needs, plan.Waivable(RootKeepsSecret(advice.Say("Get the newest one"))))
+	}
 	needs = append(needs, loginSafeguards(v)...)
 	if authIsEnabled(v) != nil {
 		needs = append(needs, patronictlLogsIn(), unknownClientsLogIn())

@@ -7,12 +7,35 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
+
+// pigstysRootPassword is the default in Pigsty's templates, which shows when an inventory has lost its own.
+const pigstysRootPassword = "Etcd.Root"
+
+// RootKeepsSecret refuses to replace root's password with the one that Pigsty publishes. While authentication is
+// off, etcd.pass shows which password root has had.
+func RootKeepsSecret(remedy advice.Text) plan.Safeguard {
+	return plan.Check(safeguard.RootPassword, func(v view.View) error {
+		hasOther := v.Admin.HasFormerPassword
+		if authIsEnabled(v) != nil {
+			hasOther = len(step.HostsWithOtherPassword(v, step.LoginHosts(v))) > 0
+		}
+		if !hasOther || v.WantedRootPassword() != pigstysRootPassword {
+			return nil
+		}
+		return &plan.Refusal{
+			Found:  "root would lose its password to the default password of Pigsty's templates",
+			Needed: "a secret in " + varname.RootPassword,
+			Hint:   advice.Say("the inventory may be old, or have lost a file. ").Join(remedy),
+		}
+	})
+}
 
 // clientsCanGetNewPassword requires that each file with a password that changes can be edited, and loaded by its client.
 func clientsCanGetNewPassword() plan.Safeguard {

@@ -268,3 +268,24 @@ func TestKilledPasswordChangeLocksNoClientOut(t *testing.T) {
 		}
 	})
 }
+
+func TestDefaultPasswordReplacesNoSecret(t *testing.T) {
+	t.Parallel()
+	const published = "Etcd.Root"
+	for name, isOn := range map[string]bool{"with authentication": true, "after a rollback": false} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				withAuth(g, "pg-test")
+				g.Etcd().Auth = isOn
+				g.Ask("etcd_root_password: " + published)
+				r := g.Refusal(withRootPassword(g, published), procedure.EnableAuth{}, "root-password")
+				require.Contains(t, r.Found, "default password")
+				require.Equal(t, fake.Secret, g.Etcd().Users["root"].Password)
+
+				g.Waive = []string{"root-password"}
+				g.MustAs(withRootPassword(g, published), procedure.EnableAuth{})
+				require.Equal(t, published, g.Etcd().Users["root"].Password)
+			})
+		})
+	}
+}

@@ -10,15 +10,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// loginGoal is shared, because a run that has enabled authentication may have passwords left to write.
-const loginGoal = "logins"
-
 // authenticationChange enables authentication if the inventory has root's password. Nothing disables it.
 func authenticationChange(v view.View) Change {
 	if isOn, isKnown := v.AuthEnabled(); isOn || !isKnown || v.Wanted.RootPassword == "" {
 		return Change{}
 	}
-	return newChange(Authentication, advice.Run(advice.TargetEnableAuth), Difference{Text: "off -> on", Goal: loginGoal})
+	return newChange(Authentication, advice.Run(advice.TargetEnableAuth), Difference{Text: "off -> on", Goal: "enable authentication"})
 }
 
 // passwordChange names the users whose password in etcd or in a file is not the inventory's.
@@ -28,7 +25,7 @@ func passwordChange(v view.View) Change {
 	}
 	var differences []Difference
 	for _, user := range changedUsers(v) {
-		differences = append(differences, Difference{Text: user + " gets the inventory's password", Goal: loginGoal})
+		differences = append(differences, Difference{Text: user + " gets the inventory's password", Goal: "change the password of " + user})
 	}
 	return newChange(Passwords, advice.Run(advice.TargetEnableAuth), differences...)
 }
@@ -40,26 +37,22 @@ func changedUsers(v view.View) []string {
 	})
 }
 
-// pigstysRootPassword is the default in Pigsty's templates, which shows when an inventory has lost its own.
-const pigstysRootPassword = "Etcd.Root"
+// rootKeepsSecret refuses a password that everybody knows.
+func rootKeepsSecret() plan.Safeguard {
+	waiving := advice.Run(advice.TargetEnableAuth).WithWaivers("TEXT", safeguard.RootPassword)
+	return procedure.RootKeepsSecret(advice.Say("To make that change: %s", waiving))
+}
 
-// rootPasswordApplies refuses a password that everybody knows, and one that the environment overrides.
+// rootPasswordApplies refuses a password that the environment overrides.
 func rootPasswordApplies() plan.Safeguard {
 	return plan.Check(safeguard.RootPassword, func(v view.View) error {
-		switch wanted := v.Wanted.RootPassword; {
-		case wanted == pigstysRootPassword && v.Admin.HasFormerPassword:
-			return &plan.Refusal{
-				Found:  "the inventory would give root the default password of Pigsty's templates",
-				Needed: "a secret in etcd_root_password",
-				Hint:   advice.Say("the inventory may be old, or have lost a file. To make that change: %s", advice.Run(advice.TargetEnableAuth)),
-			}
-		case wanted != "" && wanted != v.WantedRootPassword():
-			return &plan.Refusal{
-				Found:  "the environment has another password for root than etcd_root_password",
-				Needed: "one password",
-				Hint:   advice.Say("correct the inventory, or unset ETCDCTL_USER and ETCDCTL_PASSWORD"),
-			}
+		if wanted := v.Wanted.RootPassword; wanted == "" || wanted == v.WantedRootPassword() {
+			return nil
 		}
-		return nil
+		return &plan.Refusal{
+			Found:  "the environment has another password for root than etcd_root_password",
+			Needed: "one password",
+			Hint:   advice.Say("correct the inventory, or unset ETCDCTL_USER and ETCDCTL_PASSWORD"),
+		}
 	})
 }

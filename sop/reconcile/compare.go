@@ -135,6 +135,9 @@ func (c Comparison) Uncovered(later Comparison) (texts []string) {
 		}
 	}
 	for _, change := range later.Changes {
+		if change.Kind == Passwords && c.Has(Authentication) { // enableAuth changes them after it has enabled that
+			continue
+		}
 		for _, d := range change.Differences {
 			if !goals[d.Goal] {
 				texts = append(texts, d.Text)

@@ -19,7 +19,8 @@ import (
 // Protections refuse the differences that apply never removes. None can be waived: each names its own command.
 func Protections() []plan.Safeguard {
 	return []plan.Safeguard{
-		step.InventorySettingsValid(), schemeStays(), noDowngrade(), protectiveSettingsStay(), quotaFits(), rootPasswordApplies(),
+		step.InventorySettingsValid(), schemeStays(), noDowngrade(), protectiveSettingsStay(), quotaFits(),
+		rootKeepsSecret(), rootPasswordApplies(),
 	}
 }
 

@@ -633,8 +633,10 @@ var topics = []struct {
 		Checks: "refuses if authentication is enabled, and etcdrill has no login that may read the member list",
 		ByHand: show.Shell("etcdctl user list"),
 	}, {
-		Name:   "root-password",
-		Checks: "refuses if etcdrill has no password for etcd's root user",
+		Name: "root-password",
+		Checks: "refuses if etcdrill has no password for etcd's root user, or if it would replace that password with " +
+			"the default of Pigsty's templates. You can waive only the second check, and only for `enableAuth`",
+		Risk: "everybody who reaches etcd can log in as root",
 	}, {
 		Name: "client-credentials",
 		Checks: "refuses to enable authentication unless every Patroni and vip-manager has a user and a password, " +
