@@ -311,6 +311,8 @@ func (o Ending) safetyOfCluster(open []plan.Step) safety {
 		return notSafe("the goal is reached, but " + down + ".")
 	case down == "" && postgres != "" && !o.Result.Changed:
 		return notSafe(postgres + ".")
+	case !o.Result.Changed && down == "" && o.Result.Plan.LeftStopped != "" && n.Dead > 0:
+		return notSafe("nothing was changed, but the unfinished run has stopped etcd on " + o.Result.Plan.LeftStopped + ".")
 	case !o.Result.Changed && down == "":
 		return safe("nothing was changed.")
 	case !o.Result.Changed && o.hasSeenNoCluster():

@@ -54,6 +54,8 @@ type Plan struct {
 	keepsQuorum bool // see ForbidOutage
 
 	renderConf ConfRenderer // nil in a plan that no Runner has made
+	// LeftStopped is the host whose member an unfinished run of this runbook has stopped.
+	LeftStopped string
 }
 
 // Empty reports whether there is nothing to do.

@@ -366,6 +366,7 @@ func (e *execution) addNotes(pl *plan.Plan, v view.View) {
 	}
 	if stopped := cmp.Or(e.leftStopped, e.stoppedHost()); stopped != "" {
 		note += "; that run has stopped etcd on " + stopped
+		pl.LeftStopped = stopped
 	}
 	plan.Warn(pl, v, advice.NewNote(note).As(advice.Information))
 }

@@ -3,6 +3,7 @@ package runbook_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -76,5 +77,20 @@ func TestHashOfAKilledRunCoversTheSettingsOfEachHost(t *testing.T) {
 		s.killAt(book, "second", "began")
 		setOn(b)
 		require.ErrorIs(t, s.expecting(hash, book), engine.ErrPlanChanged)
+	})
+}
+
+func TestOutdatedHashIsNotSafeWhileTheKilledRunHasAMemberStopped(t *testing.T) {
+	onSite(t, func(s *site) {
+		work := call{list: func(r *runbook.Runbook) {
+			r.WhileStopped(b, func() { r.Command("work", b, "work") })
+		}}
+		s.killAt(work, "work", "began")
+		op, p := s.prepare(work)
+		op.Runner.Expect = "0123456789ab"
+		res, err := op.Do(p)
+		require.ErrorIs(t, err, engine.ErrPlanChanged)
+		ending := strings.Join(strings.Fields(op.Printed(p, res, err)), " ")
+		require.Contains(t, ending, "NOT safe to walk away: nothing was changed, but the unfinished run has stopped etcd on "+b)
 	})
 }
