@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
@@ -87,6 +88,12 @@ func (e settingEdit) weakens() bool {
 		return strings.Trim(to, "0hms") == ""
 	case "tls-min-version":
 		return to < from
+	case "bcrypt-cost":
+		present, _ := strconv.Atoi(from) // InventorySettingsValid refuses any other text
+		wanted, _ := strconv.Atoi(to)
+		return wanted < present
+	case "listen-client-http-urls":
+		return strings.Contains(to, "http://") && !strings.Contains(from, "http://")
 	case "feature-gates":
 		isLostCheck := func(gate string) bool {
 			return strings.HasSuffix(gate, "Check=true") && !slices.Contains(settings.Items(to), gate)

@@ -47,6 +47,8 @@ func TestOldInventory(t *testing.T) {
 		{"tls-min-version: TLS1.3", "tls-min-version: TLS1.2"},
 		{"peer-client-cert-auth: true", "peer-client-cert-auth: false"},
 		{"peer-client-cert-auth: true", "peer-client-cert-auth: null"},
+		{"bcrypt-cost: 12", "bcrypt-cost: 4"},
+		{"log-level: warn", "listen-client-http-urls: 'http://<address>:2390'"},
 		{"corrupt-check-time: 1h", "corrupt-check-time: 0s"},
 		{"feature-gates: InitialCorruptCheck=true", "feature-gates: null"},
 		{"log-level: warn", "auto-compaction-retention: '0'"},
