@@ -19,6 +19,9 @@ type Note struct {
 	// where that line is printed already; if it is empty, the note is left out there.
 	Quoted, Brief string
 
+	// Voters is set for a follow-up that applies only while the cluster has that many voters.
+	Voters int
+
 	summary string // see Routine
 }
 

@@ -195,7 +195,8 @@ func (r *run) runParts(ctx context.Context) error {
 	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.WarningTexts(), grouped)}
 	r.result.Patch = ""
 	err := r.sequence.RunParts(ctx, r.view, parts)
-	plan.WarnOfFollowUp(&r.result.Plan, r.view, parts.followUps...)
+	isOutdated := func(n advice.Note) bool { return n.Voters != 0 && n.Voters != len(r.result.View.Voters()) }
+	plan.WarnOfFollowUp(&r.result.Plan, r.view, slices.DeleteFunc(parts.followUps, isOutdated)...)
 	return err
 }
 

@@ -170,6 +170,9 @@ func (r *editReader) inventoryEdit(a EditInventory) (edit fileEdit) {
 	if mode := r.view.Inventory.Edit; mode == "patch" || mode == "none" {
 		return fileEdit{}
 	}
+	if _, isListed := r.view.Wanted.Host(a.Host); !a.Remove && !isListed && !r.view.IsSubject(a.Host) {
+		return fileEdit{} // it is for a later step of a runbook, and this view lacks the host's number
+	}
 	var err error
 	if r.inventory == nil {
 		if r.inventory, err = SourceInventory(r.view.Inventory); err != nil {

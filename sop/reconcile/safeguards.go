@@ -19,10 +19,11 @@ func Safeguards(v view.View, c Comparison) []plan.Safeguard {
 		return slices.Concat([]plan.Safeguard{guard.InventoryValid(), noDatabaseExists()}, step.EndpointHostsReachable(v))
 	}
 	needs := slices.Concat([]plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid()}, Protections(), clusterIsSound(v, c))
+	needs = append(needs, namesMatch())
 	if len(c.Changes) == 0 {
 		return slices.Concat(needs, step.EndpointHostsReachable(v), unwritableLists(v))
 	}
-	return append(needs, namesMatch(), mostMembersStay(c), noMemberReturns(c), everyPatroniIsListed(), canPrepareMembers(c))
+	return append(needs, mostMembersStay(c), noMemberReturns(c), everyPatroniIsListed(), canPrepareMembers(c))
 }
 
 // clusterIsSound refuses a cluster that needs a repair. A member that leaves may be dead.

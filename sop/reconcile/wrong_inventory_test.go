@@ -64,7 +64,18 @@ func TestOldInventory(t *testing.T) {
 	}
 }
 
+func TestRequestLimitInTheWrongUnit(t *testing.T) {
+	onSite(t, "10 for 10 MiB", func(s *site) {
+		s.wants(members(1, 2, 3), "etcd_extra_config: {max-request-bytes: 10}")
+		s.mustRefuse("settings-editable", "it is in bytes")
+	})
+}
+
 func TestInventoryOfAnotherSite(t *testing.T) {
+	onSite(t, "without any other difference", func(s *site) {
+		s.edit("etcd_cluster: etcd", "etcd_cluster: staging")
+		s.mustRefuse("remembered-cluster", "describe staging-1")
+	})
 	onSite(t, "with the same addresses", func(s *site) {
 		s.wants(members(1, 2, 3), slower)
 		s.edit("etcd_cluster: etcd", "etcd_cluster: staging")

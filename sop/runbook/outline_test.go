@@ -177,3 +177,17 @@ func TestRebootNamesWhatGoesDown(t *testing.T) {
 		}
 	})
 }
+
+func TestSwapOfAHostShowsNothingThatIsNotTrue(t *testing.T) {
+	onSite(t, func(s *site) {
+		book := call{list: func(r *runbook.Runbook) {
+			r.Command("tag", c, "tag")
+			r.Run("addMember", fake.Hosts[3])
+			r.Run("removeMember", c)
+		}}
+		text, _ := s.review(book)
+		require.NotContains(t, text, "etcd_seq: 0")
+		_, ending, _ := strings.Cut(s.mustRun(book).text, "Safe to walk away")
+		require.NotContains(t, ending, "add another member")
+	})
+}

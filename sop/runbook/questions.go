@@ -167,7 +167,7 @@ func isInInventory(v view.View, host string) bool {
 
 func unknownHost(v view.View, host string) string {
 	if loaded := v.Inventory.LoadedInventory.Inventory; loaded != nil && loaded.HasHost(host) {
-		return host + " is neither a member of this cluster nor a client of it, and a runbook reaches only those"
+		return host + " is neither a member of this cluster nor a client of it, and a runbook reaches only those: leave it out"
 	}
 	text := fmt.Sprintf("the inventory has no host %q", host)
 	if near, ok := textfmt.Nearest(host, view.HostNames(v)); ok {

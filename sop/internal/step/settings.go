@@ -113,6 +113,11 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 	if err := checkTiming(v, name, values); err != nil {
 		return err
 	}
+	const requestLimit, leastRequestLimit = "max-request-bytes", 4096 // a member has to publish its own URLs
+	if limit := plan.NumericSetting(values, requestLimit); limit < leastRequestLimit {
+		return refuseUnusable(v, name, "%s would be %d; it is in bytes, and must be at least %d",
+			requestLimit, limit, leastRequestLimit)
+	}
 	wanted, _ := plan.WantedSettings(v, name)
 	for _, key := range wanted.Names() {
 		if address := plan.ForeignAddress(v, name, wanted[key]); address != "" && settings.Lookup(key).Type == settings.URLs {
