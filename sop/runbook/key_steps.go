@@ -45,10 +45,11 @@ func (r *Runbook) addChange(change etcdChange) *Step {
 
 const putID plan.StepID = "put"
 
-// Put writes a key. Plans show the value, so write a secret with Etcd instead.
+// Put writes a key. Plans show the value, so write a secret with Etcd instead. Safeguard keys-in-use refuses while
+// the key has a lease: the write would take that off, and a leader key of Patroni would never expire.
 func (r *Runbook) Put(key, value string) *Step {
 	r.validateKey(key)
-	return r.addChange(etcdChange{
+	s := r.addChange(etcdChange{
 		id:      putID,
 		kind:    plan.ActPutKey,
 		title:   fmt.Sprintf("put %s = %q", key, value),
@@ -65,6 +66,8 @@ func (r *Runbook) Put(key, value string) *Step {
 			return err
 		},
 	})
+	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(oneKey(key)) }
+	return s
 }
 
 func (r *Runbook) validateKey(key string) {
@@ -150,7 +153,7 @@ func (e *execution) keysAreUnused(q keyQuery) plan.Safeguard {
 		}
 		return &plan.Refusal{
 			Found:  "a running client keeps " + joinKeys(leased, found.count),
-			Needed: "no lease on a key that is deleted",
+			Needed: "no lease on a key that is deleted or overwritten",
 			Show:   show,
 			Hint:   advice.Say("stop that client, and wait until its keys have expired"),
 		}

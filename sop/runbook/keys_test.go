@@ -116,3 +116,21 @@ func TestTwinRenamesTheHostsInTheCode(t *testing.T) {
 		require.Equal(t, []string{"patch " + a}, s.log)
 	})
 }
+
+func TestPutLeavesAKeyWithALeaseAlone(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.put("/pg/pg1/leader", "pg1-1", 7)
+		s.mustRefuse(call{list: func(r *runbook.Runbook) { r.Put("/pg/pg1/leader", "pg1-2") }}, "keys-in-use", "keeps /pg/pg1/leader")
+	})
+}
+
+func TestDryRunNamesALaterStepThatALeaseWouldRefuse(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.put("/pg/pg1/leader", "pg1-1", 7)
+		text, _ := s.review(call{list: func(r *runbook.Runbook) {
+			r.Command("stop", a, "stop")
+			r.Delete("/pg/pg1/leader")
+		}})
+		require.Contains(t, text, "may be refused: delete the key /pg/pg1/leader, unless an earlier step changes this: keys-in-use")
+	})
+}

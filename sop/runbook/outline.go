@@ -93,13 +93,29 @@ func (e *execution) Outline(decisive plan.Plan, v view.View) plan.Plan {
 // Outlook implements engine.Sequence.
 func (e *execution) Outlook() plan.Outlook {
 	outlook := plan.Outlook{Unplanned: e.outline.unplanned, Reboots: e.outline.reboots}
-	for _, p := range e.outline.later {
-		if refusals := p.refusals(p.step); len(refusals) > 0 {
-			outlook.Doubts = append(outlook.Doubts, fmt.Sprintf("%s, unless an earlier step changes this: %s: %s",
-				p.step.describe(), refusals[0].Safeguard, plan.DescribeFound(refusals[0])))
+	isSaid := map[string]bool{}
+	for _, p := range slices.Concat(e.outline.guardedSteps(), e.outline.later) {
+		refusals := p.refusals(p.step)
+		if len(refusals) == 0 {
+			continue
+		}
+		if why := refusals[0].Safeguard + ": " + plan.DescribeFound(refusals[0]); !isSaid[why] {
+			isSaid[why] = true
+			outlook.Doubts = append(outlook.Doubts, p.step.describe()+", unless an earlier step changes this: "+why)
 		}
 	}
 	return outlook
+}
+
+// guardedSteps returns the ready-made steps that remain, each with the safeguard that is checked at its turn.
+func (o *outline) guardedSteps() (all []laterPart) {
+	for _, s := range slices.Concat(o.e.list.steps, o.e.list.finalSteps) {
+		if s.safeguard != nil && !s.isFinished() && o.view.Linear {
+			guarded := plan.Plan{Needs: []plan.Safeguard{s.safeguard(o.e)}, Stages: []plan.Stage{laterStage(s.id, s.title)}}
+			all = append(all, laterPart{s, forecast{plan: guarded, view: o.view}})
+		}
+	}
+	return all
 }
 
 func (o *outline) add(p *part, decisive plan.Plan) {

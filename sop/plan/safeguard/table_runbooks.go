@@ -19,7 +19,7 @@ var ofRunbooks = []Declaration{{
 	ByHand: show.OnHost("systemctl status %s", show.Unit()),
 }, {
 	Name:   "keys-in-use",
-	Checks: "refuses to delete keys of which one has a lease, because a running client keeps such a key",
+	Checks: "refuses to delete or overwrite keys of which one has a lease, because a running client keeps such a key",
 	Risk:   "a running client loses its keys; Patroni may then demote its primary, or promote a replica that lacks rows",
 	ByHand: show.Shell("etcdctl lease list"),
 }, {
