@@ -86,6 +86,7 @@ func (w *writer) start(d *Document) {
 	d.add("cluster", cmp.Or(cluster.inline(), word(scenario.BuiltInName)))
 	d.add("layout", word(start.Layout))
 	d.add("etcd", word(start.Etcd))
+	d.add("versions", words(w.sc.Packages))
 	d.add("snapshot", word(start.Snapshot))
 	d.add("postgres", patroniSettings(start.Postgres))
 	d.add("with", words(scenario.TermsIn(w.sc, scenario.StartTerms())))

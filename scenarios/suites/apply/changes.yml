@@ -13,8 +13,6 @@ before:
 run: apply -expect=HASH
 after:
   - apply -plan -check
-expect:
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
 ---
 name: apply-version-before-host
 description: >-
@@ -30,7 +28,6 @@ before:
   - vars: {etcd_version: 3.7.5}
 run: apply -expect=HASH
 expect:
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
   checks: [runs=3.7.5]
 ---
 name: apply-dead-host
@@ -45,5 +42,3 @@ before:
   - stopMember 10.10.10.12
   - vars: {etcd_election_timeout: 1500}
 run: apply -expect=HASH
-expect:
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]

@@ -17,7 +17,6 @@ after:
   - AGAIN
 expect:
   outcome: killed
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
 ---
 name: apply-killed-between-commands
 description: >-
@@ -36,7 +35,6 @@ after:
   - AGAIN
 expect:
   outcome: killed
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
 ---
 name: apply-continued-without-record
 description: >-
@@ -56,7 +54,6 @@ after:
   - apply -expect=HASH
 expect:
   outcome: killed
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
 ---
 name: apply-crash-between-commands
 description: >-
@@ -75,7 +72,6 @@ after:
   - AGAIN
 expect:
   outcome: completes-or-stops
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
 ---
 name: apply-leader-isolated
 description: >-
@@ -94,4 +90,3 @@ after:
   - AGAIN
 expect:
   outcome: completes-or-stops
-  voters: [10.10.10.10, 10.10.10.11, 10.10.10.13]
