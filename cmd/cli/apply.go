@@ -84,31 +84,31 @@ func newApplyRecord(p reconcile.Procedure, res engine.Result, refused error) app
 		if !f.IsPlanned {
 			continue
 		}
-		part := recordOfCommand(f)
+		part := f.Plan.Record(d.Command, f.View)
 		record.Warnings = textfmt.AppendNew(record.Warnings, part.Warnings...)
-		record.Steps = append(record.Steps, part.Steps...)
+		for _, step := range part.Steps {
+			step.Stage = d.stagePrefix() + step.Stage
+			record.Steps = append(record.Steps, step)
+		}
 	}
 	return record
 }
 
-func recordOfCommand(f reconcile.Forecast) plan.PlanRecord {
-	record := f.Plan.Record(f.CommandLine(), f.View)
-	for i, step := range record.Steps {
-		record.Steps[i].Stage = f.CommandLine() + ": " + step.Stage
-	}
-	return record
+// stagePrefix begins the stage of each step of the command. No command is in a list twice.
+func (d differenceRecord) stagePrefix() string { return d.Command + ": " }
+
+func (d differenceRecord) hasStep(s plan.StepRecord) bool {
+	return strings.HasPrefix(s.Stage, d.stagePrefix())
 }
 
 // preflightOfApply has the steps that a twin must take too. All its users have the lab's password, so it changes none.
 func preflightOfApply(p reconcile.Procedure, res engine.Result) rehearse.Preflight {
-	pre := rehearse.Preflight{Plan: newApplyRecord(p, res, nil).PlanRecord}
-	pre.Plan.Steps = nil
-	for _, f := range p.Forecasts() {
-		switch {
-		case f.Kind == reconcile.Passwords:
-			pre.ChangesPasswords = !f.IsDone
-		case f.IsPlanned:
-			pre.Plan.Steps = append(pre.Plan.Steps, recordOfCommand(f).Steps...)
+	record := newApplyRecord(p, res, nil)
+	pre := rehearse.Preflight{Plan: record.PlanRecord}
+	for _, d := range record.Differences {
+		if d.Kind == reconcile.Passwords {
+			pre.ChangesPasswords = !d.Done
+			pre.Plan.Steps = slices.DeleteFunc(pre.Plan.Steps, d.hasStep)
 		}
 	}
 	return pre
