@@ -141,7 +141,10 @@ func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 
 // Suites returns the names of all built-in suites.
 func Suites() []string {
-	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "apply", "layouts", "postgres", "soak"}
+	return []string{
+		"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust",
+		"maintenance", "recovery", "diagnosis", "upgrade", "apply", "layouts", "postgres", "soak",
+	}
 }
 
 // Commands returns all commands of a scenario in their order, without the prefix ELSEWHERE.

@@ -24,16 +24,16 @@ type waiter struct {
 }
 
 // retry calls try until it succeeds, its error is final, or the Electing timeout has
-// passed. Before the second attempt it calls tell with the error.
-func (w waiter) retry(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
+// passed. Before the second attempt it calls report with the error.
+func (w waiter) retry(ctx context.Context, try func() (final bool, err error), report func(why error) error) error {
 	late := w.observer.Now().Add(w.observer.Deadlines[plan.Electing])
-	for told := false; ; told = true {
+	for hasReported := false; ; hasReported = true {
 		final, why := try()
 		if why == nil || final || !w.observer.Now().Before(late) {
 			return why
 		}
-		if !told {
-			if err := tell(why); err != nil {
+		if !hasReported {
+			if err := report(why); err != nil {
 				return err
 			}
 		}
@@ -48,8 +48,8 @@ func (w waiter) retry(ctx context.Context, try func() (final bool, err error), t
 func (w waiter) waitUntil(ctx context.Context, rec journal.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
 	began := w.observer.Now()
 	deadline := began.Add(patience)
-	var told string
-	var toldAt time.Time
+	var reported string
+	var reportedAt time.Time
 	var fallen guard.ExitCounter
 	for {
 		looked := w.observer.Now()
@@ -78,8 +78,8 @@ func (w waiter) waitUntil(ctx context.Context, rec journal.Record, until plan.Co
 			return v, fmt.Errorf("%s: timed out after %v (%s): %w",
 				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), varname.ForSlowHosts, why)
 		}
-		if text := plan.DescribeFound(why); text != told || w.observer.Now().Sub(toldAt) >= waitRecordInterval {
-			told, toldAt = text, w.observer.Now()
+		if text := plan.DescribeFound(why); text != reported || w.observer.Now().Sub(reportedAt) >= waitRecordInterval {
+			reported, reportedAt = text, w.observer.Now()
 			if err := w.record(journal.RecordWithState(rec, journal.Waiting, text, 0)); err != nil {
 				return v, err
 			}

@@ -2,7 +2,7 @@
 ---
 name: apply-without-review
 description: >-
-  Nobody has reviewed the differences, and there is no terminal. A job that has the wrong inventory
+  The differences are not reviewed, and there is no terminal. A job that has the wrong inventory
   would otherwise change production.
 tier: pr
 suites: [apply]
