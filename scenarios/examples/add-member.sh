@@ -3,7 +3,7 @@
 #
 #     add-member.sh ADDRESS NAME
 #
-# This is an example of a runbook to test under faults. Do not run it on a real cluster:
+# This is an example of a script to test under faults. Do not run it on a real cluster:
 # it does not check that the members answer before it promotes, and it cannot be run twice.
 #
 # It needs etcdctl with its environment, openssl, SSH with sudo on the hosts, and the CA in

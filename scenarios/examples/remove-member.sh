@@ -3,7 +3,7 @@
 #
 #     remove-member.sh ADDRESS
 #
-# This is an example of a runbook to test under faults. It leaves the host as it is.
+# This is an example of a script to test under faults. It leaves the host as it is.
 set -euo pipefail
 
 host=${1:?usage: remove-member.sh ADDRESS}

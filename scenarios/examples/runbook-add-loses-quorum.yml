@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../scenario.schema.json
 description: >-
   The new member hangs after it has started. etcd compares only log positions, so the manual
-  runbook promotes it. One of two voters is no quorum, and writes stop until it is back.
+  script promotes it. One of two voters is no quorum, and writes stop until it is back.
   Compare add-keeps-quorum.yml.
 inventory: one-member.yml
 before:

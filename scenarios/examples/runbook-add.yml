@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../scenario.schema.json
-description: The manual runbook adds a member when nothing fails.
+description: The script adds a member when nothing fails.
 inventory: pigsty.yml
 script: ./add-member.sh 10.20.0.4 etcd-4
 expect:

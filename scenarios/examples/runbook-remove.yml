@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../scenario.schema.json
-description: A runbook that needs only etcdctl removes the leader. The new leader then hangs for two seconds.
+description: A script that needs only etcdctl removes the leader. The new leader then hangs for two seconds.
 inventory: pigsty.yml
 script: ./remove-member.sh LEADER
 faults:
   - pause:leader@member-removed+2s
 expect:
   voters: 2
-  changes: {endpoints: true, units: true} # the runbook leaves the hosts as they are
+  changes: {endpoints: true, units: true} # the script leaves the hosts as they are

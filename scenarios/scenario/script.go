@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 )
 
-// ScriptVerb begins a Scenario.Procedure that is a user's own runbook. The rest of the line
+// ScriptVerb begins a Scenario.Procedure that is a user's own script. The rest of the line
 // is a shell command. As arguments of an invocation, they are two words.
 const ScriptVerb = "script"
 

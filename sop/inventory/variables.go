@@ -118,7 +118,7 @@ var Variables = []Variable{
 	{"patroni_ssl_enabled", "false", "any", "Pigsty: whether that API uses TLS", anotherBool},
 	{"pg_vip_enabled", "false", "any", "Pigsty: the PostgreSQL cluster has a virtual IP", anotherBool},
 	{"pg_vip_address", "", "any", "Pigsty: that address, with its mask; vip-manager's file takes precedence, and `status` reports a difference", anyValue},
-	{"pg_etcd_password", "", "any", "password of a PostgreSQL cluster's etcd user, as in Pigsty 4; `enableAuth` gives it to a Patroni or vip-manager that has no login", aSecret},
+	{"pg_etcd_password", "", "any", "password of a PostgreSQL cluster's etcd user, as in Pigsty 4; `enableAuth` gives it to that cluster's Patroni and vip-manager", aSecret},
 	{"node_data", "/data", "any", "Pigsty: main data directory of a host; templates may refer to it", anyValue},
 	{"prometheus_enabled", "true", "any", "Pigsty until 3.7: Prometheus is in use; not read", anyValue},
 	{"prometheus_sd_dir", "/etc/prometheus/targets", "any", "Pigsty until 3.7: directory of monitoring targets on infra hosts", anyValue},

@@ -54,7 +54,8 @@ func TestRefusalTextOfAnEnding(t *testing.T) {
   needed   one that may fail
   see      etcdctl endpoint status --cluster
   instead  add a member first
-  waiving  -waive=spare -reason=TEXT skips this check. Risk: nothing may fail
+  waiving  -waive=spare -reason=TEXT skips this safeguard. Risk: nothing may
+           fail
 `, r.Text())
 	require.NotContains(t, (&plan.Refusal{Safeguard: "quorum", Found: "x"}).Text(), "waive")
 }

@@ -12,7 +12,7 @@ import (
 
 // legend explains the marks that Text uses.
 const legend = "  - to do     = already satisfied: skipped unless an earlier step changes that\n" +
-	"  $ the equivalent manual command     ? unknown without root     ! check fails\n"
+	"  $ the equivalent manual command    ? unknown without root    ! safeguard fails\n"
 
 // Details is Text with a legend before it, and with the last lines of Summary after it. The
 // checks that decide the result are only in those lines.

@@ -116,7 +116,7 @@ func (r *Refusal) waivingText() string {
 		flags += " -reason=TEXT"
 	}
 	if len(names) == 1 {
-		return flags + " skips this check" + joining + ". Risk: " + r.Risk
+		return flags + " skips this safeguard" + joining + ". Risk: " + r.Risk
 	}
-	return flags + " skips these checks" + joining + ". " + strings.Join(risks, ". ")
+	return flags + " skips these safeguards" + joining + ". " + strings.Join(risks, ". ")
 }

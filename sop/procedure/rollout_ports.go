@@ -381,4 +381,4 @@ func checkScheme(v view.View) error {
 // SchemeIsKept says why a change of etcd_scheme is not rolled out.
 const SchemeIsKept = "etcdrill does not convert a cluster between HTTP and TLS: " +
 	"it updates the endpoints of the clients, and not their certificates or TLS settings. " +
-	"To turn TLS on, use the runbook in docs/tasks/turn-on-tls.md"
+	"To turn TLS on, use the script in docs/tasks/turn-on-tls.md"

@@ -171,7 +171,7 @@ func (r *Runbook) Require(c Check) {
 	case r.isFinal:
 		r.report("Require cannot be inside Finally")
 	case r.sample == nil && c.Risk != "" && !r.book.hasSafeguard(c.Name):
-		r.report("-waive cannot know the check %s, which is only required for some values of an argument or an "+
+		r.report("-waive cannot know safeguard %s, which is only required for some values of an argument or an "+
 			"answer: always require it, and put the condition into its function", c.Name)
 	}
 	required := &requirement{Check: c, line: usersLine()}

@@ -176,7 +176,7 @@ func (e *execution) addAnswers(data *target.TwinData) {
 			answers[required.key()] = !failing[required.key()]
 		}
 		if holds != holdsWithoutValues && !isAnswered {
-			data.Limits = append(data.Limits, "check "+required.Name+": it reads values, "+
+			data.Limits = append(data.Limits, "safeguard "+required.Name+": it reads values, "+
 				"so the twin takes production's answer")
 		}
 	}

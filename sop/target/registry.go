@@ -44,7 +44,7 @@ func Safeguards() []safeguard.Declaration {
 		for _, s := range c.Safeguards {
 			if !slices.ContainsFunc(all, func(other safeguard.Declaration) bool { return other.Name == s.Name }) {
 				all = append(all, safeguard.Declaration{
-					Name: s.Name, Topic: "Your own safeguards", Checks: "is a check of your own", Risk: s.Risk,
+					Name: s.Name, Topic: "Your own safeguards", Checks: "is declared by your own procedure", Risk: s.Risk,
 				})
 			}
 		}

@@ -56,7 +56,7 @@ func upTo(invocations []execute.Invocation, names []string) []execute.Invocation
 	return invocations
 }
 
-// A comparison is one procedure, as etcdrill and the manual runbook ran it.
+// A comparison is one procedure, as etcdrill and the manual script ran it.
 type comparison struct {
 	name   string
 	own    measurement
@@ -90,7 +90,7 @@ func machineRound(ctx context.Context, b *session) error {
 	return nil
 }
 
-// compare measures the manual runbook and then etcdrill, each on a fresh lab.
+// compare measures the manual script and then etcdrill, each on a fresh lab.
 func (b *session) compare(ctx context.Context, latency time.Duration) (all []comparison, err error) {
 	invocations := upTo(machineInvocations(), b.spec.Only)
 	var names []string
@@ -101,7 +101,7 @@ func (b *session) compare(ctx context.Context, latency time.Duration) (all []com
 		return byHand(ex, upTo(manualInvocations(), names), sshConfig)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("manual runbook: %w", err)
+		return nil, fmt.Errorf("manual script: %w", err)
 	}
 	busy := make([]float64, len(invocations))
 	own, err := b.runOnContainers(ctx, latency, func(*execute.Executor, string) ([]execute.Invocation, error) {

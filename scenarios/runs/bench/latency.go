@@ -21,7 +21,7 @@ type slowLinks struct {
 }
 
 // open puts a link with a round-trip time before the sshd of every host. Both etcdrill and the
-// manual runbook then use it, until close.
+// manual script then use it, until close.
 func (l *slowLinks) open(info container.Info, roundTrip time.Duration) error {
 	var config strings.Builder
 	for _, h := range info.Hosts {

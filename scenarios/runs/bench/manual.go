@@ -17,7 +17,7 @@ var manualRunbook string
 // publishTimeout is how long a new member waits before it proposes its name again.
 const publishTimeout = 7 * time.Second
 
-// manualInvocations are the procedures of the manual runbook. Each finds as many members as the
+// manualInvocations are the procedures of the manual script. Each finds as many members as the
 // invocation of the same name in machineInvocations. A learner often stalls for publishTimeout,
 // which would flatter etcdrill. It is then removed and added again.
 func manualInvocations() []execute.Invocation {
@@ -38,7 +38,7 @@ func manualInvocations() []execute.Invocation {
 		execute.Invocation{Name: "RollingRestart", Command: "restart", UnderLoad: true})
 }
 
-// byHand makes invocations run the manual runbook in place of etcdrill.
+// byHand makes invocations run the manual script in place of etcdrill.
 func byHand(ex *execute.Executor, invocations []execute.Invocation, sshConfig string) ([]execute.Invocation, error) {
 	program := ex.Dir.Path("runbook.sh")
 	for i := range invocations {
@@ -60,7 +60,7 @@ func byHand(ex *execute.Executor, invocations []execute.Invocation, sshConfig st
 	return invocations, os.WriteFile(program, []byte(manualRunbook), 0o755)
 }
 
-// against adds to a result how it compares with the manual runbook's.
+// against adds to a result how it compares with the manual script's.
 func (r measurement) against(manual result.Procedure) measurement {
 	m := measured(manual)
 	r.metrics = append(r.metrics, metric{"manual-s", m.op.Seconds()}, metric{"times-manual", r.op.Seconds() / m.op.Seconds()})

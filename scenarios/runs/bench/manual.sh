@@ -1,5 +1,5 @@
 #!/bin/sh
-# The manual runbook that `bench -lab=container` compares etcdrill with: ssh, openssl and
+# The manual script that `bench -lab=container` compares etcdrill with: ssh, openssl and
 # etcdctl, as an experienced administrator would script them. It sends each host one script
 # per step, works on hosts in parallel where etcd allows it, and never waits a fixed time.
 # It has no preflight checks, takes no backup and cannot resume, so do not run it on a real
@@ -152,7 +152,7 @@ END
 	done
 	;;
 *)
-	echo "the runbook has no procedure $procedure" >&2
+	echo "the script has no procedure $procedure" >&2
 	exit 2
 	;;
 esac

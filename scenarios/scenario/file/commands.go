@@ -121,7 +121,7 @@ func (f *reader) run(n *yaml.Node) {
 	}
 }
 
-// script reads the command line of a user's runbook.
+// script reads the command line of a user's script.
 func (f *reader) script(n *yaml.Node) {
 	line := strings.TrimSpace(f.text(n))
 	if line == "" {

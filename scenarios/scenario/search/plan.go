@@ -85,7 +85,7 @@ func (m Moment) duration() string {
 }
 
 // Kinds returns the faults that a cluster recovers from by itself. A search tries them in turn,
-// and a swarm draws from them. A runbook most often overlooks a member that it does not work
+// and a swarm draws from them. A script most often overlooks a member that it does not work
 // on, so those are the likeliest. etcd refuses changes while a member has crashed, but not in the
 // first seconds of a pause.
 func Kinds() []Kind {

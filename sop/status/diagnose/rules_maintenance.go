@@ -32,7 +32,7 @@ func maintenanceRules() []Rule {
 		{ID: "versions-mixed", Severity: advice.SeverityInfo, explains: []string{safeguard.Versions}, detect: versionsMixed,
 			Cause: advice.KnownCause("etcd supports mixed minor versions only during an upgrade or a downgrade.")},
 		{ID: "version-unsupported", Severity: advice.SeverityWarning, detect: versionsUnsupported,
-			Cause: advice.KnownCause("etcdrill does not support this version of etcd, so some checks cannot be made, " +
+			Cause: advice.KnownCause("etcdrill does not support this version of etcd, so status cannot check everything, " +
 				"and procedures may fail.")},
 		{ID: "clock-skew", Severity: advice.SeverityInfo, explains: []string{safeguard.Clocks}, detect: clockSkew,
 			Cause: advice.KnownCause("A host's clock is more than a second off, so it may reject a certificate " +

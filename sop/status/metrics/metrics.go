@@ -55,7 +55,7 @@ func (f *File) AddReport(r report.Report, v view.View) {
 		findings.WithLabelValues(d.ID, string(d.Severity)).Inc()
 	}
 	f.gauge("needs_action", "1 if status -check would fail.").Set(oneIf(r.NeedsAction()))
-	f.gauge("skipped_checks", "The checks that could not run.").Set(float64(len(r.Unknown)))
+	f.gauge("skipped_checks", "How many things status could not check.").Set(float64(len(r.Unknown)))
 	f.gauge("unfinished_runs", "The commands and runbooks that have begun on this admin host, and have not ended.").
 		Set(float64(unfinishedRuns(v.Admin)))
 	f.addVoters(r)

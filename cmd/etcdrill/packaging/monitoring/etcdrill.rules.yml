@@ -89,7 +89,7 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: "Some checks of {{ $labels.inventory }} cannot run."
+          summary: "status cannot check all of {{ $labels.inventory }}."
           action: "Run etcdrill status -sudo, and read the lines that begin with a question mark."
 
       # After a restore, the cluster has no backup of its own until the next full hour.

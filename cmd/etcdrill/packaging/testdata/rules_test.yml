@@ -189,7 +189,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: info, inventory: site.yml, instance: admin }
             exp_annotations:
-              summary: "Some checks of site.yml cannot run."
+              summary: "status cannot check all of site.yml."
               action: "Run etcdrill status -sudo, and read the lines that begin with a question mark."
 
   - name: backups that stop
