@@ -11,7 +11,7 @@
 //   - [NewInspection] makes a check of your own, which gets a [Cluster].
 //   - [Result] has the [Verdict] and its reasons.
 //
-// In a Go test, run a scenario with package cmd/etcdtest; see docs/lab/go-tests.md. Other programs
+// In a Go test, run a scenario with package cmd/etcdtest; see docs/lab/ci.md. Other programs
 // call [RunSuite].
 //
 //	faults, err := scenarios.ParseFaults("pause:follower@promote+1s", "addMember")

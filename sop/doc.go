@@ -27,7 +27,7 @@
 //
 // The Runner observes again before each step, and skips a step whose condition holds. After the
 // last step it plans again and requires an empty plan. See the example of [Procedure], and
-// docs/lab/go-planners.md for a whole target. A list of steps is simpler to write with package sop/runbook.
+// docs/lab/runbooks.md for a whole target. A list of steps is simpler to write with package sop/runbook.
 //
 // # Running a procedure
 //

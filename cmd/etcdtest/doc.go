@@ -19,5 +19,5 @@
 //
 // Logs, journals and reports go to the test's ArtifactDir. Run go test -artifacts to keep them.
 //
-// The manual page is docs/lab/go-tests.md, and _examples has tests to start from.
+// The manual page is docs/lab/ci.md, and _examples has tests to start from.
 package etcdtest

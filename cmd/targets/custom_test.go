@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-const teamDir, tutorialPage, plannersPage = "docs/lab/team", "docs/lab/go-procedures.md", "docs/lab/go-planners.md"
+const teamDir, tutorialPage = "docs/lab/team", "docs/lab/runbooks.md"
 
 // A walkthrough is a copy of the module in teamDir, with the planner of its page and the additions in testdata.
 type walkthrough struct {
@@ -42,7 +41,6 @@ func newWalkthrough(t *testing.T) walkthrough {
 	require.NoError(t, os.CopyFS(filepath.Join(w.dir, "scenarios"), os.DirFS(filepath.Join(team, "scenarios"))))
 	copyFile(t, filepath.Join(team, "magefile.go"), w.dir)
 	copyFile(t, filepath.Join(team, "magefile_list.go"), w.dir)
-	require.NoError(t, os.WriteFile(filepath.Join(ops, "set_motd.go"), []byte(blocksOf(t, plannersPage, "go")[0]), 0o600))
 	copyFile(t, "testdata/mistakes.go", ops)
 	copyFile(t, "testdata/mistakes_test.go", ops)
 	copyFile(t, "testdata/calls_drain.go", w.dir)
@@ -92,7 +90,7 @@ func TestTutorialShowsTheModule(t *testing.T) {
 func TestCustomTarget(t *testing.T) {
 	w := newWalkthrough(t)
 	t.Cleanup(func() { w.run(t, 0, "mage etcdrill lab:down") })
-	out := w.run(t, 0, strings.Join(slices.Concat(blocksOf(t, tutorialPage, "sh"), blocksOf(t, plannersPage, "sh")), ""))
+	out := w.run(t, 0, strings.Join(blocksOf(t, tutorialPage, "sh"), ""))
 	require.Regexp(t, `\n  offboardPg +deletes the keys`, out, "mage -l")
 	require.Regexp(t, `-skip\S* +hosts to leave out`, out)
 	require.Regexp(t, `cannot tell what this command does: run sh -c\s+'apt-get`, out)

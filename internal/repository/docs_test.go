@@ -34,7 +34,7 @@ func TestPackagedManualHasNoDeadLink(t *testing.T) {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err != nil
 	})
-	require.Subset(t, packaged, []string{"README.md", "README.zh.md", "docs/README.md", "docs/lab/go-tests.md"})
+	require.Subset(t, packaged, []string{"README.md", "README.zh.md", "docs/README.md", "docs/lab/ci.md"})
 	checkLinks(t, dir, packaged)
 }
 
@@ -195,15 +195,10 @@ func TestReadmeIsShort(t *testing.T) {
 	require.LessOrEqual(t, strings.Count(ReadFile(t, "README.md"), "\n"), 150, "details belong in docs/")
 }
 
-func TestEveryPageIsInAnIndex(t *testing.T) {
-	index, tasks := ReadFile(t, "docs/README.md"), ReadFile(t, "docs/tasks/README.md")
+func TestEveryPageIsInTheIndex(t *testing.T) {
+	index := ReadFile(t, "docs/README.md")
 	for _, name := range Pages(t) {
-		page, inManual := strings.CutPrefix(name, "docs/")
-		switch dir, file := path.Split(page); {
-		case !inManual || file == "README.md":
-		case dir == "tasks/":
-			require.Contains(t, tasks, "("+file+")")
-		default:
+		if page, inManual := strings.CutPrefix(name, "docs/"); inManual && page != "README.md" {
 			require.Contains(t, index, "("+page+")")
 		}
 	}
@@ -214,7 +209,7 @@ func TestTaskPagesHaveTheSameParts(t *testing.T) {
 	parts := []string{"## What you need", "## Steps", "## Verify", "## If it stops"}
 	heading := regexp.MustCompile("(?m)^## .*$")
 	for _, name := range Pages(t) {
-		if path.Dir(name) == "docs/tasks" && path.Base(name) != "README.md" {
+		if path.Dir(name) == "docs/tasks" {
 			require.Equal(t, parts, heading.FindAllString(ReadFile(t, name), len(parts)), name)
 		}
 	}

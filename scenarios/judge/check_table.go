@@ -219,7 +219,7 @@ type section string
 const (
 	everyRun          section = "Every run"
 	inScenarios       section = "Scenarios"
-	afterDisaster     section = "Scripts that [begin with a disaster](runbooks.md#testing-a-recovery)"
+	afterDisaster     section = "Scripts that [begin with a disaster](scripts.md#testing-a-recovery)"
 	withPostgres      section = "Runs with [PostgreSQL](scenarios.md#postgresql)"
 	ofProcedures      section = "Procedures of etcdrill, but not scripts"
 	inSingleScenarios section = "Scenarios that [ask for them](scenarios.md#more-checks)"

@@ -60,5 +60,5 @@
 // answer, and a wait for keys is left out. Its snapshots and password files stay in the lab. The default lab has
 // only basic programs and no PostgreSQL; for apt or Patroni, add -lab=container.
 //
-// docs/lab/go-procedures.md is a tutorial, and docs/lab/team is a module to copy.
+// docs/lab/runbooks.md is a tutorial, and docs/lab/team is a module to copy.
 package runbook

@@ -8,7 +8,7 @@ import (
 
 // A Custom declares a procedure of your own as a command, such as "patchHost HOST". It is sop.Target. Pass it to Register of
 // package cmd/cli. The command then has the options of a built-in procedure, and scenarios can run it.
-// Package sop/runbook makes one from a list of steps, which is simpler. For a planner, see docs/lab/go-planners.md.
+// Package sop/runbook makes one from a list of steps, which is simpler. For a planner, see docs/lab/runbooks.md.
 type Custom struct {
 	// Name is what the user types. It has letters, digits and hyphens, and begins with a lower-case letter.
 	Name string

@@ -34,7 +34,7 @@ type Flag struct {
 }
 
 // addedIn marks a flag that is newer than its target, with the number of the first release that
-// has it (docs/development/releases.md lists them). Callers pass flags by position, so it goes after
+// has it (.github/CONTRIBUTING.md names the next one). Callers pass flags by position, so it goes after
 // those of earlier releases, wherever it is declared.
 func (f Flag) addedIn(release int) Flag {
 	f.added = release

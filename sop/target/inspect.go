@@ -20,7 +20,7 @@ func inspectTargets() []Target {
 			`eval "$(etcdrill clientEnv)"`,
 			"etcdrill clientEnv -check # test a write through every voter",
 		},
-		See: "tasks/reload-clients.md",
+		See: "reference/clients.md",
 		Build: func(context.Context, Builder) (plan.Procedure, error) {
 			return procedure.InstallClientEnv{}, nil
 		},

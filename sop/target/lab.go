@@ -19,7 +19,7 @@ func labTargets() []Target {
 			askBecomePass(),
 		},
 		Examples: []string{"etcdrill capture site.yml"},
-		See:      "reference/captures.md", Site: true,
+		See:      "lab/rehearsals.md", Site: true,
 	}, {
 		Name: "lab:up", Summary: "creates a lab and prints the path of its inventory on stdout",
 		About: "The lab runs until `lab:down`. With `INVENTORY` set to the printed path, every target works on the lab.",

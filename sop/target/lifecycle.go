@@ -33,7 +33,7 @@ func lifecycleTargets() []Target {
 			"etcdrill destroyCluster -plan",
 			"etcdrill destroyCluster -confirm=55e5a31c8c4133fe # in a script",
 		},
-		See: "tasks/destroy.md",
+		See: "tasks/create.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.DestroyCluster{
 				Clean:     b.Override("clean"),
@@ -48,7 +48,7 @@ func lifecycleTargets() []Target {
 			"environment. It ignores `etcd_clean` and `etcd_safeguard`.",
 		Flags:    append(procedureFlags(), confirm()),
 		Examples: []string{"etcdrill purgeCluster -plan", "etcdrill purgeCluster"},
-		See:      "tasks/destroy.md",
+		See:      "tasks/create.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.PurgeCluster{Since: b.Began}, nil
 		},
@@ -58,7 +58,7 @@ func lifecycleTargets() []Target {
 		Args:     []Arg{{"HOST", hostHelp}},
 		Flags:    append(procedureFlags(), confirm()),
 		Examples: []string{"etcdrill purgeHost 10.10.10.12"},
-		See:      "tasks/destroy.md",
+		See:      "tasks/create.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.PurgeHost{Host: b.arg(0)}, nil
 		},

@@ -28,7 +28,7 @@ func maintenanceTargets() []Target {
 			"etcdrill reloadConfig -only=patroni.yml",
 			"etcdrill reloadConfig -settings -restart # apply new settings",
 		},
-		See:   "tasks/reload-clients.md",
+		See:   "reference/clients.md",
 		Build: buildReloadConfig,
 	}, {
 		Name: "restart", Summary: "restarts the members one at a time, the leader last",

@@ -19,7 +19,7 @@ func membershipTargets() []Target {
 			"etcdrill addMember 10.10.10.13,10.10.10.14 -plan -sudo # dry run",
 			"etcdrill addMember 10.10.10.13 -reason='CHG-7: a fourth member'",
 		},
-		See:    "tasks/add-member.md",
+		See:    "tasks/members.md",
 		Access: addsHosts,
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.AddMember{Host: b.arg(0)}, nil
@@ -36,7 +36,7 @@ func membershipTargets() []Target {
 			"etcdrill removeMember 10.10.10.12",
 			"etcdrill removeMember 2322b32b9ca61182 # by member ID",
 		},
-		See:              "tasks/remove-member.md",
+		See:              "tasks/members.md",
 		ReadsAllJournals: true,
 		Build: func(ctx context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.Removal(ctx, b.Observe, b.History, b.arg(0), b.stamp())
@@ -52,7 +52,7 @@ func membershipTargets() []Target {
 			"etcdrill replaceMember 10.10.10.12 10.10.10.13 -plan",
 			"etcdrill replaceMember 10.10.10.12 10.10.10.13",
 		},
-		See:    "tasks/replace-member.md",
+		See:    "tasks/members.md",
 		Access: addsHosts,
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.ReplaceMember{Old: b.arg(0), New: b.arg(1), Stamp: b.stamp()}, nil
@@ -69,7 +69,7 @@ func membershipTargets() []Target {
 			"etcdrill migrate 10.10.10.13,10.10.10.14,10.10.10.15 -plan",
 			"etcdrill migrate 10.10.10.13,10.10.10.14,10.10.10.15",
 		},
-		See:    "tasks/migrate.md",
+		See:    "tasks/members.md",
 		Access: addsHosts,
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.Migrate{Hosts: b.hosts(), Stamp: b.stamp(), Patient: b.Text("stale") != "refuse"}, nil

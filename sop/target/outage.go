@@ -16,7 +16,7 @@ func outageTargets() []Target {
 			"etcdrill stopCluster -plan -sudo",
 			"etcdrill stopCluster -confirm=55e5a31c8c4133fe # in a script",
 		},
-		See: "tasks/planned-outage.md",
+		See: "tasks/restart.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.StopCluster{Since: b.since(procedure.StopCluster{})}, nil
 		},
@@ -27,7 +27,7 @@ func outageTargets() []Target {
 		Args:     []Arg{{"SCOPE", "Patroni's name of the PostgreSQL cluster"}},
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill pausePatroni pg-test"},
-		See:      "reference/postgres-recovery.md",
+		See:      "operating/dba.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			return procedure.PausePatroni{Scope: b.arg(0)}, nil
 		},
@@ -37,7 +37,7 @@ func outageTargets() []Target {
 			"It also ends `pausePatroni`, and finishes a repair that has left a fence or a pause.",
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill startCluster -plan -sudo", "etcdrill startCluster"},
-		See:      "tasks/planned-outage.md",
+		See:      "tasks/restart.md",
 		Build:    func(context.Context, Builder) (plan.Procedure, error) { return procedure.StartCluster{}, nil },
 	}}
 }

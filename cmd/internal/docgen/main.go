@@ -24,7 +24,7 @@ var sections = []section{
 	{"development/source-index.md", "safeguard-sources", safeguardSources},
 	{"development/source-index.md", "diagnosis-sources", diagnosisSources},
 	{"lab/scenarios.md", "scenario-keys", scenarioKeys},
-	{"tasks/README.md", "tasks", taskTable},
+	{"README.md", "tasks", taskTable},
 	{"lab/ci.md", "action", actionTable},
 	{"lab/checks.md", "checks", judge.CheckList},
 	{"reference/variables.md", "variables", inventory.Reference},

@@ -10,12 +10,12 @@ import (
 
 // taskTable returns the index of the tasks. Its rows stay as they were edited, and a target's new page gets one.
 func taskTable() string {
-	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(readFile("docs/tasks/README.md"))
+	_, tasks, _ := strings.Cut(readFile("docs/README.md"), "<!-- tasks -->")
+	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(tasks)
 	for _, t := range target.All() {
-		page, isTask := strings.CutPrefix(t.See, "tasks/")
-		if isTask && !strings.Contains(table, "("+page+")") {
-			title, _, _ := strings.Cut(readFile("docs/tasks/"+page), "\n")
-			table += fmt.Sprintf("| [%s](%s) | `%s` | |\n", strings.TrimPrefix(title, "# "), page, t.Name)
+		if strings.HasPrefix(t.See, "tasks/") && !strings.Contains(table, "("+t.See+")") {
+			title, _, _ := strings.Cut(readFile("docs/"+t.See), "\n")
+			table += fmt.Sprintf("| [%s](%s) | `%s` |\n", strings.TrimPrefix(title, "# "), t.See, t.Name)
 		}
 	}
 	return table

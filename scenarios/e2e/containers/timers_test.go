@@ -34,7 +34,7 @@ func TestTimers(t *testing.T) {
 	s.sh(t, admin, "dpkg -i /tmp/etcdrill.deb && mkdir -p /var/lib/prometheus/node-exporter /etc/prometheus/rules")
 	require.Empty(t, s.sh(t, admin, "systemctl list-timers --all --no-legend 'etcdrill-*'"))
 
-	page := repository.ReadFile(t, "docs/operating/unattended.md")
+	page := repository.ReadFile(t, "docs/operating/monitoring.md")
 	commands := regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindStringSubmatch(page)
 	for _, command := range strings.Split(commands[1], "\n") {
 		if command != "sudo systemctl reload prometheus" {

@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 )
 
-// TestManual types the command lines of the README, two pages for operators, docs/tasks and docs/lab as a reader
+// TestManual types the command lines of the README, three other pages, docs/tasks and docs/lab as a reader
 // would, in one lab for each page. It checks each exit status, and the output that the page shows.
 // manualSettings has what a page assumes. A block that cannot run has a comment before it:
 // <!-- not run: REASON -->.
@@ -48,11 +48,12 @@ func TestManual(t *testing.T) {
 func manualPages(t *testing.T) []string {
 	return slices.DeleteFunc(repository.Pages(t), func(name string) bool {
 		isInGuides := strings.HasPrefix(name, "docs/tasks/") || strings.HasPrefix(name, "docs/lab/")
-		return !isInGuides && !slices.Contains([]string{"README.md", firstChangePage, outagePage}, name)
+		return !isInGuides && !slices.Contains([]string{"README.md", clientsPage, firstChangePage, outagePage}, name)
 	})
 }
 
 const (
+	clientsPage     = "docs/reference/clients.md"
 	firstChangePage = "docs/operating/first-change.md"
 	outagePage      = "docs/operating/outage.md"
 )

@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,19 +16,12 @@ type pageSetting struct {
 	network string
 	// varying begins a line of the shown output whose words depend on timing; empty if there is none.
 	varying string
-	// hasVaryingStages is set if the number of stages depends on which member leads.
-	hasVaryingStages bool
 	// lines are for single commands. Each applies to the first command that contains its key.
 	lines map[string]lineSetting
 }
 
 // missing returns the shown lines that an output should have, and lacks.
 func (s pageSetting) missing(shown, output string) []string {
-	if s.hasVaryingStages {
-		number := regexp.MustCompile(` \d+/\d+ `)
-		shown = number.ReplaceAllString(shown, " ")
-		output = number.ReplaceAllString(output, " ")
-	}
 	return slices.DeleteFunc(missingLines(shown, output), func(line string) bool {
 		return s.varying != "" && strings.HasPrefix(line, s.varying)
 	})
@@ -128,7 +120,7 @@ var manualSettings = map[string]pageSetting{
 			"unfenced:10.10.10.10":    {before: loseAllHosts, after: `etcdrill lab:exec 'etcdctl get /greeting' | grep -q hello`},
 		},
 	},
-	"docs/tasks/change-ports-and-directories.md": {
+	"docs/tasks/settings.md": {
 		lines: map[string]lineSetting{
 			"-restart -plan": {
 				before: setVariable("etcd_port: 2179") + setVariable("etcd_peer_port: 2180") + setVariable("etcd_wal_dir: /wal/etcd"),
@@ -156,22 +148,19 @@ var manualSettings = map[string]pageSetting{
 			"addMember":                   {after: `etcdrill lab:exec 'etcdctl get /greeting' | grep -q hello`},
 		},
 	},
-	"docs/tasks/reload-clients.md": {
+	clientsPage: {
 		start: withCluster("") +
 			`etcdrill lab:exec 'sed -i s/10.12:/10.19:/ /etc/profile.d/etcdctl.sh' -host=10.10.10.10`,
 	},
-	"docs/tasks/remove-member.md": {
-		start: ownInventory + `sed -i '/etcd_seq: 3/{p;s/12/13/;s/: 3/: 4/;p;s/13/14/;s/: 4/: 5/}' pigsty.yml` + "\n" +
-			withCluster("-inventory=pigsty.yml"),
+	"docs/tasks/members.md": {
+		start: withCluster("-hosts=10.10.10.13,10.10.10.14,10.10.10.20,10.10.10.21,10.10.10.22"),
 		lines: map[string]lineSetting{
+			"-inventory=none": {before: "etcdrill lab:fault wipe:10.10.10.21"},
 			"8e9e05c52164694d": {
+				before:  "etcdrill addMember 10.10.10.14",
 				replace: []string{"8e9e05c52164694d", `"$(etcdrill status | awk '$1 == "10.10.10.14" { print $2 }')"`},
 			},
 		},
-	},
-	"docs/tasks/replace-member.md": {
-		hasVaryingStages: true,
-		lines:            map[string]lineSetting{"-inventory=none": {before: "etcdrill lab:fault wipe:10.10.10.11"}},
 	},
 	"docs/tasks/shared-witness.md": {
 		lines: map[string]lineSetting{
@@ -203,7 +192,7 @@ var manualSettings = map[string]pageSetting{
 			"status -rehearse": {before: "etcdrill lab:fault stop:10.10.10.11", prints: "startMember"},
 		},
 	},
-	"docs/lab/runbooks.md": {
+	"docs/lab/scripts.md": {
 		start:   `cp "$SOURCE/scenarios/runbooks/restart.sh" .`,
 		lines:   map[string]lineSetting{"scenario:run restart.yml": {status: 1, prints: "why: quorum-kept"}},
 		varying: "why:",

@@ -509,8 +509,7 @@ func TestCreateWithoutAHostThatIsWaived(t *testing.T) {
 	})
 }
 
-// The cases cover the tables of etcd_clean and etcd_safeguard in docs/tasks/create.md and
-// docs/tasks/destroy.md.
+// The cases cover the tables of etcd_clean and etcd_safeguard in docs/tasks/create.md.
 func TestSafeguardTable(t *testing.T) {
 	yes, no := true, false
 	const (

@@ -19,7 +19,7 @@ func TestEveryAlertFires(t *testing.T) {
 	testenv.NeedPrograms(t, "promtool")
 	for _, alert := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(repository.ReadFile(t, rulesFile), -1) {
 		require.Contains(t, repository.ReadFile(t, rulesTestFile), "- alertname: "+alert[1]+"\n")
-		require.Contains(t, repository.ReadFile(t, "docs/operating/unattended.md"), "`"+alert[1]+"`")
+		require.Contains(t, repository.ReadFile(t, "docs/operating/monitoring.md"), "`"+alert[1]+"`")
 	}
 	out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", filepath.Join("../../..", rulesTestFile)).CombinedOutput()
 	require.NoError(t, err, "%s", out)
