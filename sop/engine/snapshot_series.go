@@ -66,23 +66,27 @@ func deleteExpiredBackups(s *observe.Observer, dir *backupdir.Locked, saved view
 	if err != nil {
 		return answer, err
 	}
-	own, deleted := backupdir.OfCluster(all, saved.ClusterID), 0
+	own := backupdir.OfCluster(all, saved.ClusterID)
 	restoring := s.StateDir().ReadRestoreRecord()
-	for _, b := range backupdir.Expired(own, keep) {
-		if isInUse := restoring != nil && !restoring.Done && restoring.SHA256 == b.SHA256; isInUse {
-			continue
-		}
+	isInUse := func(b backupdir.Backup) bool {
+		return restoring != nil && !restoring.Done && restoring.SHA256 == b.SHA256
+	}
+	expired := slices.DeleteFunc(backupdir.Expired(own, keep), isInUse)
+	paths := map[string]bool{}
+	for _, b := range expired {
+		paths[b.Path] = true
+	}
+	s.StateDir().ForgetSnapshots(paths) // first, because no later run would find the record of a deleted backup
+	for _, b := range expired {
 		if err := dir.Delete(b); err != nil {
 			return answer, fmt.Errorf("%s is saved, but an old backup cannot be deleted: %w", saved.Path, err)
 		}
-		s.StateDir().ForgetSnapshot(b.Path)
-		deleted++
 	}
 	if err := dir.RemoveOrphanedRecords(saved.ClusterID); err != nil {
 		return answer, fmt.Errorf("%s is saved, but an old record cannot be deleted: %w", saved.Path, err)
 	}
-	if deleted > 0 {
-		answer += "; deleted " + textfmt.Pluralize(deleted, "older backup")
+	if len(expired) > 0 {
+		answer += "; deleted " + textfmt.Pluralize(len(expired), "older backup")
 	}
 	if others := len(all) - len(own); others > 0 && keep > 0 {
 		answer += "; left " + textfmt.Pluralize(others, "backup") + " of other or former clusters"

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -278,4 +279,19 @@ func TestProofs(t *testing.T) {
 	require.NoError(t, prove(save(t, dir, 2, healthy(50)), 50, nil))
 	save(t, dir, 2, healthy(60))
 	require.Equal(t, []int64{50, 60}, revisionsIn(t, dir))
+}
+
+// BenchmarkExpired measures the retention after one more backup, by the value of -keep.
+func BenchmarkExpired(b *testing.B) {
+	for _, keep := range []int{168, 1680, 16800} {
+		b.Run(fmt.Sprint(keep), func(b *testing.B) {
+			backups := make([]backupdir.Backup, keep+1)
+			for i := range backups {
+				backups[i].Series = &view.Series{Number: i + 1, Generation: 1}
+			}
+			for b.Loop() {
+				require.Len(b, backupdir.Expired(backups, keep), 1)
+			}
+		})
+	}
 }

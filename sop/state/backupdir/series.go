@@ -74,18 +74,30 @@ func Expired(backups []Backup, keep int) (expired []Backup) {
 		return nil
 	}
 	for i, b := range backups {
-		replacements, hasProvenOne := 0, false
-		for _, later := range backups[i+1:] {
-			if later.Replaces(b) {
-				replacements++
-				hasProvenOne = hasProvenOne || later.IsProven
-			}
-		}
-		if replacements >= keep && (hasProvenOne || !b.IsProven) {
+		if hasExpired(b, backups[i+1:], keep) {
 			expired = append(expired, b)
 		}
 	}
 	return expired
+}
+
+func hasExpired(b Backup, later []Backup, keep int) bool {
+	if len(later) < keep {
+		return false
+	}
+	replacements := 0
+	needsProvenOne := b.IsProven
+	for _, other := range later {
+		if !other.Replaces(b) {
+			continue
+		}
+		replacements++
+		needsProvenOne = needsProvenOne && !other.IsProven
+		if replacements >= keep && !needsProvenOne {
+			return true
+		}
+	}
+	return false
 }
 
 // Unreplaced returns the backups with data that the last one has lost.

@@ -98,10 +98,13 @@ func (d Dir) RecordOfSnapshotElsewhere(now time.Time) string {
 	return filepath.Join(d.SnapshotsDir(), journal.RunStamp(now)+elsewhereSuffix)
 }
 
-// ForgetSnapshot removes the record of a snapshot in another directory that was deleted.
-func (d Dir) ForgetSnapshot(path string) {
+// ForgetSnapshots removes the records of the snapshots in other directories whose paths are in a set.
+func (d Dir) ForgetSnapshots(paths map[string]bool) {
+	if len(paths) == 0 {
+		return
+	}
 	for _, name := range GlobIn(d.SnapshotsDir(), "*"+elsewhereSuffix) {
-		if saved, _ := snapshotfile.ReadRecord(strings.TrimSuffix(name, ".json")); saved.Path == path {
+		if saved, _ := snapshotfile.ReadRecord(strings.TrimSuffix(name, ".json")); paths[saved.Path] {
 			_ = os.Remove(name) // it only takes space
 		}
 	}
