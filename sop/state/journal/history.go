@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,6 +15,19 @@ import (
 
 // A History is the journals of earlier runs, the oldest first. Each has at least one record.
 type History [][]Record
+
+// records returns the records of all runs, in order.
+func (h History) records() iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for _, run := range h {
+			for _, r := range run {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // OfCluster leaves out the runs on other clusters, such as earlier ones of the same group.
 // With ID 0, it leaves out nothing.
@@ -60,7 +74,7 @@ type Removal struct {
 
 // LastRemoval finds the last removal of a member with this ID or name.
 func (h History) LastRemoval(word string) (last Removal, found bool) {
-	for _, r := range slices.Concat(h...) {
+	for r := range h.records() {
 		id, err := strconv.ParseUint(r.Member, 16, 64)
 		namesMember := err == nil && (view.MatchesID(word, id) || word == r.MemberName)
 		switch {
@@ -77,7 +91,7 @@ func (h History) LastRemoval(word string) (last Removal, found bool) {
 // procedure. removeMember does not count, because it is also the first half of a rebuild.
 func (h History) DepartingHosts() map[string]string {
 	all := map[string]string{}
-	for _, r := range slices.Concat(h...) {
+	for r := range h.records() {
 		_, isRemoveMember := operandOf(r, advice.TargetRemoveMember)
 		switch {
 		case r.State == Finished:
@@ -97,14 +111,16 @@ func (h History) DepartingHosts() map[string]string {
 // procedures were started.
 func (h History) Memberships() (removed, added map[string]time.Time, begun []string) {
 	removed, added = map[string]time.Time{}, map[string]time.Time{}
-	for _, r := range slices.Concat(h...) {
+	isBegun := map[string]bool{}
+	for r := range h.records() {
 		if name, ok := operandOf(r, advice.TargetRemoveMember); ok && (r.State == Finished || r.State == Recorded) {
 			removed[name] = r.Time
 		}
 		if r.State != Recorded {
 			continue
 		}
-		if !slices.Contains(begun, r.Procedure) {
+		if !isBegun[r.Procedure] {
+			isBegun[r.Procedure] = true
 			begun = append(begun, r.Procedure)
 		}
 		if list, ok := operandOf(r, advice.TargetAddMember); ok {
@@ -127,7 +143,7 @@ func (h History) Memberships() (removed, added map[string]time.Time, begun []str
 // LastFileWrites returns, by host, when a run last wrote a file there.
 func (h History) LastFileWrites() map[string]time.Time {
 	last := map[string]time.Time{}
-	for _, r := range slices.Concat(h...) {
+	for r := range h.records() {
 		if r.ActKind == plan.ActRefreshEndpoints || r.ActKind == plan.ActWriteFile {
 			last[r.ActHost] = r.Time
 		}

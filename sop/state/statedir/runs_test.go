@@ -1,6 +1,8 @@
 package statedir_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -61,4 +63,31 @@ func TestCutOff(t *testing.T) {
 	// started since then.
 	run(40, "restart", journal.Began, journal.Recorded)
 	none(13)
+}
+
+// BenchmarkHistory measures what every command reads at its start, by the number of runs. Each run is a
+// snapshot to a file of another name, as from an hourly job.
+func BenchmarkHistory(b *testing.B) {
+	for _, runs := range []int{876, 8760} {
+		b.Run(fmt.Sprint(runs), func(b *testing.B) {
+			d := statedir.Dir{Path: b.TempDir()}
+			for hour := range runs {
+				began := time.Date(2026, 1, 1, hour, 0, 0, 0, time.UTC)
+				var lines []byte
+				for _, state := range []journal.State{journal.Began, journal.Recorded, journal.Answered, journal.Done, journal.Finished} {
+					line, err := json.Marshal(journal.Record{Time: began, Procedure: "snapshot " + backupPath(hour), State: state})
+					require.NoError(b, err)
+					lines = fmt.Appendf(lines, "%s\n", line)
+				}
+				dir := filepath.Join(d.RunsDir(), journal.RunStamp(began)+"-snapshot")
+				require.NoError(b, os.MkdirAll(dir, 0o700))
+				require.NoError(b, os.WriteFile(filepath.Join(dir, "journal.jsonl"), lines, 0o600))
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				_, _, begun := d.History().Memberships()
+				require.Len(b, begun, runs)
+			}
+		})
+	}
 }
