@@ -46,14 +46,14 @@ func MoveToTwinOf(ctx context.Context, s Scenario, all *Inventories, path, group
 	if err := all.Use(ctx, &s, path, group); err != nil {
 		return s, err
 	}
-	g, err := s.Start.Inventory.Group(s.Start.Group)
+	g, err := s.Start.Inventory.Members(s.Start.Group)
 	if err != nil {
 		return s, err
 	}
 	if s.SkipReason = s.whyNotOnTwin(g); s.SkipReason != "" {
 		return s, nil
 	}
-	spares, err := FreeHosts(ctx, s.Start, s.Start.Spares)
+	spares, err := all.spareHosts(ctx, s.Start)
 	if err != nil {
 		return s, err
 	}

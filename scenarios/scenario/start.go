@@ -34,7 +34,7 @@ func (s Start) listedHosts() (hosts []string) {
 		for i := range s.hostCount() {
 			hosts = append(hosts, rig.BuiltInHost(i))
 		}
-	} else if g, err := s.Inventory.Group(GroupOf(s)); err == nil { // else TwinOf reports it
+	} else if g, err := s.Inventory.Members(GroupOf(s)); err == nil { // else TwinOf reports it
 		for _, h := range g.Hosts {
 			hosts = append(hosts, rig.AliasResolver(s.Inventory)(h.Name))
 		}
@@ -114,10 +114,17 @@ func (s Start) copyInventory(ctx context.Context, t *rig.Twin) (err error) {
 }
 
 // FreeHosts returns n addresses near those of the members that the inventory does not use.
-func FreeHosts(ctx context.Context, s Start, n int) (free []string, err error) {
+func FreeHosts(ctx context.Context, s Start, n int) ([]string, error) {
 	t, err := TwinOf(ctx, s)
 	if err != nil {
 		return nil, err
+	}
+	return freeHostsOf(t, n)
+}
+
+func freeHostsOf(t *rig.Twin, n int) (free []string, err error) {
+	if n == 0 {
+		return nil, nil
 	}
 	words := strings.FieldsFunc(string(t.Inventory), func(r rune) bool { return strings.ContainsRune(" \n\"'/,{}", r) })
 	next, err := netip.ParseAddr(t.Members[len(t.Members)-1])

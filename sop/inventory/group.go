@@ -141,6 +141,13 @@ func (v *Inventory) Group(name string) (*Group, error) {
 	return g, nil
 }
 
+// Members is Group without the clients and the TimeoutFactor. It takes no longer on a site with many other hosts.
+func (v *Inventory) Members(name string) (*Group, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.members(name)
+}
+
 func (v *Inventory) timeoutFactor(g *Group) int {
 	factor := v.groupVars(g.Name).positive(varname.TimeoutFactor, 1, maxTimeoutFactor)
 	for _, h := range slices.Concat(g.Hosts, g.Others) {

@@ -1,11 +1,15 @@
 package runner
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/suite"
 	"github.com/etcdrill/etcdrill/scenarios/result"
@@ -135,5 +139,41 @@ func TestScenarioOnTwin(t *testing.T) {
 		r := RunOne(t.Context(), SuiteSpec{}, on(c[0], c[1]), 1)
 		require.Equal(t, result.Skipped, r.Verdict)
 		require.Contains(t, r.Reasons[0], c[2])
+	}
+}
+
+func TestSpareHostsAreFreeInEachScenariosOwnTwin(t *testing.T) {
+	// The lab's PostgreSQL hosts have the addresses from 21 on.
+	fake.ChdirToFiles(t, "site.yml", fake.InventoryOf("", "10.0.0.18", "10.0.0.19", "10.0.0.20"))
+	source := &SuiteSource{Scenarios: []scenario.Scenario{
+		{Name: "one", Start: scenario.Start{Spares: 1}},
+		{Name: "two", Start: scenario.Start{Spares: 2}},
+		{Name: "postgres", Start: scenario.Start{Spares: 1, Postgres: &postgres.Settings{}}},
+	}}
+	all, err := SuiteSpec{Source: source, Inventory: "site.yml"}.Select(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"10.0.0.21"}, all[0].Start.SpareHosts)
+	require.Equal(t, []string{"10.0.0.21", "10.0.0.22"}, all[1].Start.SpareHosts)
+	require.Equal(t, []string{"10.0.0.24"}, all[2].Start.SpareHosts)
+}
+
+// BenchmarkSelectOnTwin measures scenario:list -inventory, by the number of PostgreSQL clusters.
+func BenchmarkSelectOnTwin(b *testing.B) {
+	for _, clusters := range []int{10, 100, 1000} {
+		b.Run(fmt.Sprint(clusters), func(b *testing.B) {
+			content, _ := scenario.BuiltInInventory(scenario.Start{})
+			for i := range clusters {
+				content = fmt.Appendf(content, "    pg-%d:\n      vars: {pg_cluster: pg-%[1]d}\n      hosts:\n", i)
+				for j, role := range []string{"primary", "replica", "replica"} {
+					content = fmt.Appendf(content, "        10.%d.%d.%d: {pg_seq: %[3]d, pg_role: %s}\n", 20+i/250, i%250, j+1, role)
+				}
+			}
+			path := filepath.Join(b.TempDir(), "pigsty.yml")
+			require.NoError(b, os.WriteFile(path, content, 0o600))
+			for b.Loop() {
+				_, err := SuiteSpec{Pattern: "*", Inventory: path}.Select(b.Context())
+				require.NoError(b, err)
+			}
+		})
 	}
 }
