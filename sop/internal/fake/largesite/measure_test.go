@@ -175,6 +175,37 @@ func commands() []command {
 	}
 }
 
+// otherCommands are the rows that only the benchmark has, to keep the tests short.
+func otherCommands() []command {
+	const stamp = "20260101T000000Z"
+	return []command{
+		{"status-in-outage", (*site).statusInOutage},
+		{"removeMember", func(s *site) error {
+			s.Must(procedure.AddMember{Host: fake.Hosts[3]})
+			return s.run(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: stamp})
+		}},
+		{"replaceMember", func(s *site) error {
+			return s.run(procedure.ReplaceMember{Old: fake.Hosts[2], New: fake.Hosts[3], Stamp: stamp})
+		}},
+		{"migrate", func(s *site) error { return s.run(procedure.Migrate{Hosts: fake.Hosts[3:6], Stamp: stamp}) }},
+		{"reloadConfig", func(s *site) error { return s.run(procedure.ReloadConfig{}) }},
+		{"rotateCerts", func(s *site) error { return s.run(procedure.RotateCerts{Since: time.Now()}) }},
+		{"snapshot", func(s *site) error { return s.run(s.Snapshot()) }},
+	}
+}
+
+// statusInOutage measures status after a power cut, and then repairs the site. The peak of memory is
+// that of the repair.
+func (s *site) statusInOutage() error {
+	s.StopEtcd(fake.Hosts[:3]...)
+	s.CutPowerOfDatabases()
+	require.Error(s.T, s.status())
+	s.Must(procedure.StartMember{Hosts: fake.Hosts[:3]})
+	return nil
+}
+
+func benchmarkCommands() []command { return slices.Concat(commands(), otherCommands()) }
+
 // requirePrimaries checks that each of some clusters is led by its first host, which alone has all rows.
 func (s *site) requirePrimaries(clusters []*fake.Postgres) {
 	s.T.Helper()
@@ -202,8 +233,8 @@ const rowVariable = "ETCDRILL_LARGE_SITE_ROW"
 func TestCountsGrowLinearly(t *testing.T) {
 	if name, size, isRow := strings.Cut(os.Getenv(rowVariable), "/"); isRow {
 		debug.SetGCPercent(100) // as in the product
-		at := slices.IndexFunc(commands(), func(c command) bool { return c.name == name })
-		require.NoError(t, json.NewEncoder(os.Stderr).Encode(costOf(t, commands()[at], fake.Atoi(size))))
+		at := slices.IndexFunc(benchmarkCommands(), func(c command) bool { return c.name == name })
+		require.NoError(t, json.NewEncoder(os.Stderr).Encode(costOf(t, benchmarkCommands()[at], fake.Atoi(size))))
 		return
 	}
 	testenv.Slow(t)
@@ -226,7 +257,7 @@ func TestCountsGrowLinearly(t *testing.T) {
 }
 
 func BenchmarkLargeSite(b *testing.B) {
-	for _, c := range commands() {
+	for _, c := range benchmarkCommands() {
 		for _, clusters := range []int{10, 30, 100, 300} {
 			row := fmt.Sprintf("%s/%d", c.name, clusters)
 			b.Run(row, func(b *testing.B) {
