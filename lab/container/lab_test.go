@@ -224,19 +224,16 @@ func faults(t *testing.T, l *container.Lab) {
 		require.Equal(t, "SSH-", out)
 	})
 	t.Run("a port", func(t *testing.T) {
-		require.NoError(t, a.Block(ctx, container.Block{Port: 22, Peer: b.Host(), Reject: true}))
+		require.NoError(t, a.RejectPort(ctx, 22))
 		_, err := b.Run(ctx, "/usr/bin/timeout", "5", "/bin/bash", "-c", "exec 3<>/dev/tcp/"+a.Host()+"/22")
 		require.ErrorContains(t, err, "Connection refused")
-		out, err := ssh(t, i, a.Host(), "true")
-		require.NoError(t, err, "others are let in: %s", out)
 		require.NoError(t, ping(), "other traffic passes")
-		require.NoError(t, a.Block(ctx, container.Block{Peer: "10.10.10.11"}))
-		require.Error(t, ping())
 		healed(t, a, "traffic unblocked")
-		require.NoError(t, ping())
+		out, err := ssh(t, i, a.Host(), "true")
+		require.NoError(t, err, out)
 	})
 	t.Run("one way", func(t *testing.T) {
-		require.NoError(t, a.Block(ctx, container.Block{Port: 22})) // Lose replaces this block
+		require.NoError(t, a.RejectPort(ctx, 22)) // Lose replaces this block
 		require.NoError(t, a.Lose(ctx, container.Drop{From: b.Host()}))
 		require.Error(t, ping())
 		lost, err := a.Lost(ctx)

@@ -156,53 +156,17 @@ func (m *Machine) running(ctx context.Context) bool {
 	return err == nil && r.Container.State != nil && r.Container.State.Running && !r.Container.State.Paused
 }
 
-// A Block specifies traffic for a machine's packet filter to stop.
-type Block struct {
-	Port   int    // TCP port on this machine; 0 means all traffic
-	Peer   string // only traffic from and to this machine or address; empty means any
-	Reject bool   // reject the traffic instead of dropping it silently
-}
-
 // table is the nftables table that holds all blocks.
 const table = "etcdrill"
 
-// Block makes the machine's packet filter stop traffic, including that of established
-// connections. Loopback is not affected. Blocks accumulate until Unblock is called.
-func (m *Machine) Block(ctx context.Context, b Block) error {
-	verdict := "drop"
-	if b.Reject {
-		verdict = "reject with tcp reset"
-		if b.Port == 0 {
-			verdict = "reject"
-		}
-	}
-	var rules strings.Builder
-	fmt.Fprintf(&rules, "add table inet %s\n", table)
-	for _, side := range []struct{ chain, hook, iface, addr, port string }{
-		{"in", "input", "iifname", "saddr", "dport"},
-		{"out", "output", "oifname", "daddr", "sport"},
-	} {
-		if b.Reject && side.chain == "out" {
-			break // an output rule would block the rejection itself
-		}
-		fmt.Fprintf(&rules, "add chain inet %s %s { type filter hook %s priority 0; policy accept; }\n", table, side.chain, side.hook)
-		fmt.Fprintf(&rules, "add rule inet %s %s %s != lo", table, side.chain, side.iface)
-		if b.Peer != "" {
-			peer := b.Peer
-			if other, err := m.lab.Machine(peer); err == nil {
-				peer = other.info.Host
-			}
-			if _, err := netip.ParseAddr(peer); err != nil {
-				return m.wrong("block "+b.Peer, err)
-			}
-			fmt.Fprintf(&rules, " ip %s %s", side.addr, peer)
-		}
-		if b.Port != 0 {
-			fmt.Fprintf(&rules, " tcp %s %d", side.port, b.Port)
-		}
-		fmt.Fprintf(&rules, " counter %s\n", verdict)
-	}
-	_, err := m.run(ctx, []string{"/bin/sh", "-c", "nft -f - <<'END'\n" + rules.String() + "END\n"})
+// RejectPort makes the machine's packet filter reject the traffic to a TCP port, including that of established
+// connections, until Unblock is called. Loopback is not affected.
+func (m *Machine) RejectPort(ctx context.Context, port int) error {
+	const rules = `add table inet %[1]s
+add chain inet %[1]s in { type filter hook input priority 0; policy accept; }
+add rule inet %[1]s in iifname != lo tcp dport %[2]d counter reject with tcp reset
+`
+	_, err := m.run(ctx, []string{"/bin/sh", "-c", "nft -f - <<'END'\n" + fmt.Sprintf(rules, table, port) + "END\n"})
 	return m.wrong("block traffic", err)
 }
 

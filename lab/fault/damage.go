@@ -86,9 +86,6 @@ func (k DamageKind) recipe() damageRecipe {
 // Help describes the damage in a few words.
 func (k DamageKind) Help() string { return k.recipe().help }
 
-// Halts reports whether the damage takes a vote away until the member is repaired.
-func (k DamageKind) Halts() bool { return k.recipe().effects.LosesVote }
-
 // Damage does a kind of damage to the hosts of some roles. Where the damage needs a stopped
 // member, all of them are stopped before any is started again. It is never undone.
 func Damage(kind DamageKind, who ...Role) Fault { return &lastingDamage{kind, who} }

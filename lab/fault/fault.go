@@ -344,9 +344,6 @@ func (w *Wound) Passing() bool { return w.harm.Passing }
 // Returns reports whether the affected members restart by themselves.
 func (w *Wound) Returns() bool { return w.harm.Returns }
 
-// Healed reports whether the fault was removed.
-func (w *Wound) Healed() bool { return w.healed }
-
 // When says when the fault was injected, and when it was removed if that was needed.
 func (w *Wound) When() string {
 	clock := func(t time.Time) string { return t.UTC().Format("15:04:05.000Z") }

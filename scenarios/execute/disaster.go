@@ -30,7 +30,7 @@ func (p *scenarioRunner) mayBeginWithDisaster() bool {
 }
 
 func lastsFromStart(k scenario.Strike) bool {
-	return k.At == moment.At{} && k.Until == moment.At{} && k.For == 0
+	return k.At == moment.At{} && k.For == 0
 }
 
 // recordKeys is called before each command of before.

@@ -161,10 +161,8 @@ func (k *Injector) atMoment(ctx context.Context, o *rig.Held, m moment.Moment) {
 	defer func() { k.Env.Operator, k.Env.Target = nil, "" }()
 	came := map[moment.At]int{}
 	for _, p := range k.strikes {
-		for _, at := range []moment.At{p.At, p.Until} {
-			if at.Step != "" && moment.Matches(at, m) {
-				came[moment.At{Step: at.Step, State: at.State}]++
-			}
+		if p.At.Step != "" && moment.Matches(p.At, m) {
+			came[moment.At{Step: p.At.Step, State: p.At.State}]++
 		}
 	}
 	for at := range came {
@@ -172,11 +170,6 @@ func (k *Injector) atMoment(ctx context.Context, o *rig.Held, m moment.Moment) {
 	}
 	now := func(at moment.At) bool {
 		return at.Step != "" && moment.Matches(at, m) && k.counted[moment.At{Step: at.Step, State: at.State}].Steps == max(at.Nth, 1)
-	}
-	for _, p := range k.strikes {
-		if p.injected && !p.ended && now(p.Until) {
-			k.note(k.heal(ctx, p))
-		}
 	}
 	for _, p := range k.strikes {
 		if !p.injected && now(p.At) {

@@ -122,9 +122,6 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
 		return r
 	}
-	if sc.Pending != "" {
-		return end(result.Skipped, "pending: %s", sc.Pending)
-	}
 	if err := sc.Check(); err != nil {
 		return end(result.Infra, "%v", err)
 	}

@@ -12,9 +12,3 @@ func AsFallback(spec PlaySpec, stand *rig.Stand, limit string) PlaySpec {
 	spec.Stand, spec.limit, spec.turn = stand, limit, nil
 	return spec
 }
-
-// WithVotersAtStart returns a result with another such number, for tests.
-func WithVotersAtStart(r Result, n int) Result {
-	r.VotersAtStart = n
-	return r
-}

@@ -31,9 +31,6 @@ func TestWhatMakesNoSense(t *testing.T) {
 		"points to crash at": {func(s *scenario.Scenario) {
 			s.Strikes = []scenario.Strike{{Fault: fault.CrashAt(fault.Leader, fault.BeforeSave)}}
 		}, "failpoints need Start.Points"},
-		"step to heal at": {func(s *scenario.Scenario) {
-			s.Strikes = []scenario.Strike{{Fault: fault.Kill(fault.Leader), Until: moment.After("hand over the leadership")}}
-		}, `has no step "hand over the leadership"`},
 		"role":           {func(s *scenario.Scenario) { s.Strikes = []scenario.Strike{{Fault: fault.Kill("boss")}} }, `"boss" is neither an address nor one of leader`},
 		"fault":          {func(s *scenario.Scenario) { s.Strikes = []scenario.Strike{{At: moment.Before("start etcd")}} }, "a Strike has no fault"},
 		"tier":           {func(s *scenario.Scenario) { s.Tier = "weekly" }, `there is no tier "weekly"`},

@@ -61,9 +61,6 @@ func (m *scriptMonitor) awaitedSteps() (steps []string) {
 		if !p.injected {
 			steps = append(steps, p.At.Step)
 		}
-		if !p.ended {
-			steps = append(steps, p.Until.Step)
-		}
 	}
 	slices.Sort(steps)
 	return slices.DeleteFunc(slices.Compact(steps), func(step string) bool { return step == "" })

@@ -34,9 +34,6 @@ func OnceApplied(step plan.StepID) At { return At{Step: string(step), State: App
 // OnceAnswered is the moment after a step's action has returned.
 func OnceAnswered(step plan.StepID) At { return At{Step: string(step), State: journal.Answered} }
 
-// WhileWaiting is the moment at which a step begins to wait.
-func WhileWaiting(step plan.StepID) At { return At{Step: string(step), State: journal.Waiting} }
-
 // After is the moment at which a step is done.
 func After(step plan.StepID) At { return At{Step: string(step), State: journal.Done} }
 

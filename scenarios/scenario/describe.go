@@ -46,9 +46,6 @@ func Description(s Scenario) string {
 func FaultDescriptions(s Scenario) (words []string) {
 	for _, k := range s.Strikes {
 		w := fmt.Sprintf("%s: %s", MomentInWords(s, k.At), k.Fault)
-		if k.Until.Step != "" {
-			w += fmt.Sprintf(" (until %s)", MomentInWords(s, k.Until))
-		}
 		if k.For > 0 {
 			w += fmt.Sprintf(" (for %v)", k.For)
 		}
@@ -81,9 +78,6 @@ func ListText(all []Scenario) string {
 		if len(all) > 1 {
 			what = s.brief()
 		}
-		if s.Pending != "" {
-			what = "PENDING: " + s.Pending
-		}
 		if s.SkipReason != "" {
 			what = "SKIPPED: " + s.SkipReason
 		}
@@ -107,8 +101,8 @@ func Overview(all []Scenario) string {
 		if s.Description == "" || len(all) == 1 {
 			entry += wording.Fold("  Scenario: ", Sentence(s))
 		}
-		if why := cmp.Or(s.SkipReason, s.Pending); why != "" {
-			entry += wording.Fold("  SKIPPED: ", why)
+		if s.SkipReason != "" {
+			entry += wording.Fold("  SKIPPED: ", s.SkipReason)
 		}
 		entries = append(entries, entry)
 	}

@@ -82,7 +82,7 @@ func startsDuring(k, other Strike, isListedLater bool) bool {
 	}
 	start, isKnown := startOf(k)
 	otherStart, isOtherKnown := startOf(other)
-	if !isKnown || !isOtherKnown || start < otherStart || other.Until != (moment.At{}) {
+	if !isKnown || !isOtherKnown || start < otherStart {
 		return false
 	}
 	return other.For == 0 || start < otherStart+other.For

@@ -19,7 +19,7 @@ import (
 // The duration of an instantaneous fault is left out.
 func SpecOf(s Strike) (FaultSpec, error) {
 	kind, spec, found := findSpec(s.Fault)
-	if !found || s.Until != (moment.At{}) {
+	if !found {
 		return spec, fmt.Errorf("no fault spec can say %q", s.Fault)
 	}
 	spec.Text += kind.momentText(s.At)

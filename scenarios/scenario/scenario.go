@@ -43,8 +43,6 @@ type Scenario struct {
 	Swarm []string
 	// Sweep also runs the scenario once for each kill point.
 	Sweep *Sweep
-	// Pending says what is missing for a scenario that cannot run yet.
-	Pending string
 	// Mutant names a deliberate bug that is enabled in this scenario's etcdrill processes. It
 	// is empty for none.
 	Mutant string
@@ -179,10 +177,8 @@ func EtcdVersions(s Scenario) []string {
 type Strike struct {
 	At    moment.At // zero means before the procedure begins
 	Fault fault.Fault
-	// Until is when the fault is removed. Zero means when the etcdrill process has exited.
-	Until moment.At
-	// For removes the fault after this duration, unless it is removed earlier. The procedure
-	// continues in the meantime.
+	// For removes the fault after this duration, while the procedure continues. At the latest,
+	// the fault is removed when the etcdrill process has exited.
 	For time.Duration
 	// Stays keeps the fault active while the commands of the Ending run.
 	Stays bool

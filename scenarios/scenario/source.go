@@ -26,9 +26,6 @@ func (s Scenario) Source() string {
 				parts = append(parts, "At: "+atSource(k.At))
 			}
 			parts = append(parts, "Fault: "+k.Fault.Source())
-			if k.Until != (moment.At{}) {
-				parts = append(parts, "Until: "+atSource(k.Until))
-			}
 			if k.For > 0 {
 				parts = append(parts, "For: "+fault.DurationSource(k.For))
 			}
@@ -65,9 +62,6 @@ func (s Scenario) Source() string {
 	}
 	if s.Dir != "" {
 		fmt.Fprintf(&b, " Dir: %q,", s.Dir)
-	}
-	if s.Pending != "" {
-		fmt.Fprintf(&b, " Pending: %q,", s.Pending)
 	}
 	b.WriteString("\n")
 	for _, look := range s.Inspections {

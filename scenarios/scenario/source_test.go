@@ -16,7 +16,7 @@ import (
 
 // Source prints every field of a scenario, including fields that are added later.
 func TestSourceLeavesNothingOut(t *testing.T) {
-	row := Scenario{Strikes: []Strike{{At: moment.Before("start etcd"), Fault: fault.Bridge(), Until: moment.After("start etcd")}}, Inspections: make([]judge.Inspection, 1), Sweep: &Sweep{}, Ending: Ending{Diagnosis: &DiagnosisTest{}},
+	row := Scenario{Strikes: []Strike{{At: moment.Before("start etcd"), Fault: fault.Bridge()}}, Inspections: make([]judge.Inspection, 1), Sweep: &Sweep{}, Ending: Ending{Diagnosis: &DiagnosisTest{}},
 		Start: Start{Inventory: &inventory.Inventory{}, Capture: &CapturedStart{}, Postgres: &postgres.Settings{}}}
 	row.FinalState = map[string]string{}
 	parts := []reflect.Value{reflect.ValueOf(&row).Elem(), reflect.ValueOf(&row.Start).Elem(), reflect.ValueOf(&row.Ending).Elem(), reflect.ValueOf(&row.Strikes[0]).Elem(), reflect.ValueOf(row.Sweep).Elem()}

@@ -28,9 +28,6 @@ func (s Scenario) Check() error {
 	if s.Tier != "" && !slices.Contains(Tiers(), s.Tier) {
 		bad("there is no tier %q", s.Tier)
 	}
-	if s.Pending != "" {
-		return errors.Join(errs...)
-	}
 	if err := CheckCommand(s.Procedure); err != nil {
 		bad("%w", err)
 	}
@@ -61,13 +58,11 @@ func (s Scenario) Check() error {
 		if NeedsFailpoints(k.Fault) && !s.Start.Points {
 			bad("%s: failpoints need Start.Points", k.Fault)
 		}
-		for _, at := range []moment.At{k.At, k.Until} {
-			if _, timed := moment.Delay(at); timed || at.Step == "" || s.FinalState != nil { // a sweep's kill point is known to be reached
-				continue
-			}
-			if err := procedure.checkMoment(at); err != nil {
-				bad("%s: %w", k.Fault, err)
-			}
+		if _, timed := moment.Delay(k.At); timed || k.At.Step == "" || s.FinalState != nil { // a sweep's kill point is known to be reached
+			continue
+		}
+		if err := procedure.checkMoment(k.At); err != nil {
+			bad("%s: %w", k.Fault, err)
 		}
 	}
 	return errors.Join(errs...)

@@ -8,7 +8,6 @@ const (
 	TargetAlarmList      TargetName = "alarm:list"
 	TargetStatus         TargetName = "status"
 	TargetInventoryCheck TargetName = "inventory:check"
-	TargetInventoryInit  TargetName = "inventory:init"
 	TargetApply          TargetName = "apply"
 	TargetAddMember      TargetName = "addMember"
 	TargetRemoveMember   TargetName = "removeMember"
@@ -36,5 +35,4 @@ const (
 	TargetDestroyCluster TargetName = "destroyCluster"
 	TargetPurgeCluster   TargetName = "purgeCluster"
 	TargetPurgeHost      TargetName = "purgeHost"
-	TargetCapture        TargetName = "capture"
 )

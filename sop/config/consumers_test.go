@@ -233,7 +233,7 @@ func TestParsePatroni(t *testing.T) {
 	require.Equal(t, Patroni{Scope: "pg-test", Name: "pg-test-1", RESTConnect: "10.10.10.21:8008", PostgresConnect: "10.10.10.21:5432", CA: "/ca", Cert: "/crt", Key: "/key"}, p)
 	p, err = ParsePatroni([]byte("scope: x\netcd3: {host: 'a:1'}\n"))
 	require.NoError(t, err)
-	require.True(t, p.Plain)
+	require.True(t, p.HTTP)
 	_, err = ParsePatroni([]byte("scope: [a]\n"))
 	require.ErrorContains(t, err, "scope is not a single value")
 }

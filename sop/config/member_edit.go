@@ -1,23 +1,16 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 )
 
 // MemberEdit specifies the values to change in an etcd.conf. A nil field leaves its key
 // unchanged.
 type MemberEdit struct {
-	Token               *string
-	State               *string // StateNew or StateExisting
-	Initial             *[]Peer
-	ElectionMs          *int // milliseconds
-	HeartbeatMs         *int // milliseconds
-	Quota               *int64
-	CompactionMode      *string
-	CompactionRetention *string
+	Token   *string
+	State   *string // StateNew or StateExisting
+	Initial *[]Peer
 }
 
 // EditMember returns an etcd.conf with the specified values changed and every other byte
@@ -39,36 +32,20 @@ func (e MemberEdit) apply(content []byte) ([]byte, error) {
 	if err := e.check(); err != nil {
 		return nil, err
 	}
-	set := func(key string, value scalar) {
+	set := func(key, value string) {
 		if err != nil {
 			return
 		}
 		content, err = setScalar(content, value, keyOrder[:slices.Index(keyOrder, key)], key)
 	}
-	number := func(key string, n int64) { set(key, scalar{text: strconv.FormatInt(n, 10), number: true}) }
 	if e.Token != nil {
-		set(keyToken, scalar{text: *e.Token})
+		set(keyToken, *e.Token)
 	}
 	if e.State != nil {
-		set(keyState, scalar{text: *e.State})
+		set(keyState, *e.State)
 	}
 	if e.Initial != nil && !samePeers(present.Initial, *e.Initial) {
-		set(keyInitial, scalar{text: formatInitial(*e.Initial)})
-	}
-	if e.ElectionMs != nil {
-		number(keyElection, int64(*e.ElectionMs))
-	}
-	if e.HeartbeatMs != nil {
-		number(keyHeartbeat, int64(*e.HeartbeatMs))
-	}
-	if e.Quota != nil {
-		number(keyQuota, *e.Quota)
-	}
-	if e.CompactionMode != nil {
-		set(keyCompactionMode, scalar{text: *e.CompactionMode, bare: true})
-	}
-	if e.CompactionRetention != nil {
-		set(keyRetention, scalar{text: *e.CompactionRetention})
+		set(keyInitial, formatInitial(*e.Initial))
 	}
 	return content, err
 }
@@ -90,15 +67,6 @@ func (e MemberEdit) check() error {
 				return err
 			}
 		}
-	}
-	if e.Quota != nil && *e.Quota <= 0 || e.ElectionMs != nil && *e.ElectionMs <= 0 || e.HeartbeatMs != nil && *e.HeartbeatMs <= 0 {
-		return errors.New("a quota, a timeout or an interval must be above zero")
-	}
-	if e.CompactionMode != nil && *e.CompactionMode != "periodic" && *e.CompactionMode != "revision" {
-		return fmt.Errorf("%s %q: periodic or revision is expected", keyCompactionMode, *e.CompactionMode)
-	}
-	if e.CompactionRetention != nil && *e.CompactionRetention == "" {
-		return fmt.Errorf("%s must not be empty", keyRetention)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 )
 
 func ptr[T any](v T) *T { return &v }
@@ -47,7 +48,7 @@ func TestEditMemberThatChangesNothingReturnsTheSame(t *testing.T) {
 	for _, p := range []int{3, 1, 2} {
 		peers = append(peers, five()[p])
 	}
-	after, err := EditMember(before, MemberEdit{Initial: &peers, State: ptr(StateNew), Quota: ptr(int64(8 << 30)), CompactionMode: ptr("periodic")})
+	after, err := EditMember(before, MemberEdit{Initial: &peers, State: ptr(StateNew)})
 	require.NoError(t, err)
 	require.Equal(t, string(before), string(after))
 
@@ -58,15 +59,6 @@ func TestEditMemberThatChangesNothingReturnsTheSame(t *testing.T) {
 }
 
 func TestEditMemberAddsAMissingKeyWherePigstyHasIt(t *testing.T) {
-	before := fixture(t, "pigsty-2.0.conf")
-	after, err := EditMember(before, MemberEdit{Quota: ptr(int64(8 << 30)), CompactionMode: ptr("periodic"), CompactionRetention: ptr("24h")})
-	require.NoError(t, err)
-	golden(t, "pigsty-2.0-with-quota.golden.conf", after)
-	cfg, err := read(t, after)
-	require.NoError(t, err)
-	require.Equal(t, int64(8<<30), cfg.QuotaBackendBytes)
-	require.Equal(t, "24h", cfg.AutoCompactionRetention)
-
 	for content, want := range map[string]string{
 		"name: a\ndata-dir: /d":           "name: a\ndata-dir: /d\ninitial-cluster-state: \"existing\"",
 		"name: a\r\n":                     "name: a\r\ninitial-cluster-state: \"existing\"\r\n",
@@ -119,15 +111,12 @@ func TestEditMemberRefuses(t *testing.T) {
 	}
 	good := fixture(t, "pigsty-4.5.conf")
 	for why, e := range map[string]MemberEdit{
-		"has no name":                    {Initial: &[]Peer{{"", "https://10.10.10.13:2380"}}},
-		"no valid host":                  {Initial: &[]Peer{{"a", "https://10.10.10.13\":2380"}}},
-		"is not a URL":                   {Initial: &[]Peer{{"a", "10.10.10.13:2380"}}},
-		"initial-cluster must not be":    {Initial: &[]Peer{}},
-		"new or existing is expected":    {State: ptr("old")},
-		"token must not be empty":        {Token: ptr("")},
-		"above zero":                     {Quota: ptr(int64(0))},
-		"periodic or revision":           {CompactionMode: ptr("never")},
-		"auto-compaction-retention must": {CompactionRetention: ptr("")},
+		"has no name":                 {Initial: &[]Peer{{"", "https://10.10.10.13:2380"}}},
+		"no valid host":               {Initial: &[]Peer{{"a", "https://10.10.10.13\":2380"}}},
+		"is not a URL":                {Initial: &[]Peer{{"a", "10.10.10.13:2380"}}},
+		"initial-cluster must not be": {Initial: &[]Peer{}},
+		"new or existing is expected": {State: ptr("old")},
+		"token must not be empty":     {Token: ptr("")},
 	} {
 		_, err := EditMember(good, e)
 		require.ErrorContains(t, err, why)
@@ -139,7 +128,7 @@ func TestEditMemberRefuses(t *testing.T) {
 func TestCheckCatchesABadEdit(t *testing.T) {
 	d, err := parseDocument([]byte("name: a\ninitial-cluster-state: new\nlog-outputs: [x]\n"))
 	require.NoError(t, err)
-	existing := scalar{text: StateExisting}
+	isExisting := func(n *yaml.Node) bool { return isScalar(n, StateExisting) }
 	for edited, why := range map[string]string{
 		"name: a\ninitial-cluster-state: existing\nlog-outputs: [x]\n":                             "",
 		"name: a\ninitial-cluster-state: exist\nlog-outputs: [x]\n":                                "would not give the intended value",
@@ -151,7 +140,7 @@ func TestCheckCatchesABadEdit(t *testing.T) {
 		"name: a\ninitial-cluster-state: existing\n":                                               "other keys would change",
 		"name: a\ninitial-cluster-state: existing\nlog-outputs: [x\n":                              "would be not valid YAML",
 	} {
-		err := d.check([]byte(edited), existing.is, keyState)
+		err := d.check([]byte(edited), isExisting, keyState)
 		if why == "" {
 			require.NoError(t, err)
 			continue
@@ -177,7 +166,7 @@ func FuzzEditMember(f *testing.F) {
 		}
 		_ = m.Check()
 		m.Render()
-		first, err := EditMember(content, MemberEdit{Initial: &two, State: ptr(StateExisting), Quota: ptr(int64(1 << 33))})
+		first, err := EditMember(content, MemberEdit{Initial: &two, State: ptr(StateExisting)})
 		if err != nil {
 			return
 		}
@@ -185,7 +174,6 @@ func FuzzEditMember(f *testing.F) {
 		require.NoError(t, err)
 		require.True(t, samePeers(got.Initial, two))
 		require.Equal(t, StateExisting, got.State)
-		require.Equal(t, int64(1<<33), got.QuotaBytes)
 
 		second, err := EditMember(first, MemberEdit{Initial: &one})
 		require.NoError(t, err)
@@ -197,10 +185,10 @@ func FuzzEditMember(f *testing.F) {
 
 		// Check the full round trip, unless a key was added, a value was formatted differently
 		// from how an edit writes it, or an edit rejects the original value.
-		if m.State == "" || m.QuotaBytes == 0 || !plainly(content, m) {
+		if m.State == "" || !plainly(content, m) {
 			return
 		}
-		undone, err := EditMember(first, MemberEdit{Initial: &m.Initial, State: &m.State, Quota: &m.QuotaBytes})
+		undone, err := EditMember(first, MemberEdit{Initial: &m.Initial, State: &m.State})
 		if err != nil {
 			return
 		}
@@ -216,17 +204,17 @@ func plainly(content []byte, m Member) bool {
 	}
 	for _, v := range []struct {
 		key   string
-		value scalar
+		value string
 	}{
-		{keyInitial, scalar{text: formatInitial(m.Initial)}},
-		{keyState, scalar{text: m.State}},
+		{keyInitial, formatInitial(m.Initial)},
+		{keyState, m.State},
 	} {
 		p, found := d.find(v.key)
 		if !found {
 			return false
 		}
 		start, end, err := d.span(p.value)
-		if err != nil || string(content[start:end]) != v.value.write(p.value.Style, p.flow) {
+		if err != nil || string(content[start:end]) != quoted(v.value, p.value.Style, p.flow) {
 			return false
 		}
 	}

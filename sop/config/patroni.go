@@ -107,7 +107,6 @@ type Patroni struct {
 	Scope, Name     string
 	RESTConnect     string // advertised host:port of the REST API
 	PostgresConnect string // advertised host:port of PostgreSQL
-	Plain           bool   // no TLS to etcd: etcd3.protocol is not https, and there is no CA
 	HTTP            bool   // endpoints without a scheme get http, even if there is a CA
 	CA, Cert, Key   string // TLS files for etcd
 	User, Password  string // credentials for etcd
@@ -151,13 +150,13 @@ func ParsePatroni(content []byte) (Patroni, error) {
 		}
 	}
 	p.HTTP = protocol != "https"
-	p.Plain = p.HTTP && p.CA == ""
 	key, u, err := d.patroniURL()
 	if err != nil {
 		return Patroni{}, fmt.Errorf("read Patroni's file: %w", err)
 	}
 	if u != nil {
-		p.ByURL, p.Plain, p.HTTP = true, u.Scheme != "https", u.Scheme != "https"
+		p.ByURL = true
+		p.HTTP = u.Scheme != "https"
 		p.User, p.Password = d.patroniCredentials(key)
 	}
 	_, one := d.find("etcd3", "host")

@@ -45,7 +45,7 @@ func (d *document) editPatroniURL(key string, u *url.URL, endpoints []string) ([
 	if at < 0 {
 		return nil, fmt.Errorf("edit Patroni's file: the host in etcd3.%s is escaped, and is not edited automatically", key)
 	}
-	edited, err := setScalar(d.src, scalar{text: text[:at] + withoutScheme(endpoints)[0] + text[at+len(u.Host):]}, nil, "etcd3", key)
+	edited, err := setScalar(d.src, text[:at]+withoutScheme(endpoints)[0]+text[at+len(u.Host):], nil, "etcd3", key)
 	if err != nil {
 		return nil, fmt.Errorf("edit Patroni's file: %w", err)
 	}

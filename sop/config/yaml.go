@@ -352,44 +352,25 @@ func splice(src []byte, start, end int, text string) []byte {
 	return slices.Concat(src[:start], []byte(text), src[end:])
 }
 
-// A scalar is a value to write: a string in any quoting style, or a number.
-type scalar struct {
-	text   string
-	number bool
-	bare   bool // write a new key's value without quotes, as Pigsty does
-}
-
-func (s scalar) write(style yaml.Style, flow bool) string {
-	if s.number {
-		return s.text
-	}
-	return quoted(s.text, style, flow)
-}
-
-func (s scalar) is(n *yaml.Node) bool {
-	if n.Kind != yaml.ScalarNode || n.Value != s.text {
-		return false
-	}
-	return !s.number || n.ShortTag() == "!!int"
-}
+func isScalar(n *yaml.Node, text string) bool { return n.Kind == yaml.ScalarNode && n.Value == text }
 
 // setScalar returns content with the value at path replaced. A missing key is inserted after
 // the keys listed in after, or at the end if none of them is present.
-func setScalar(content []byte, value scalar, after []string, path ...string) ([]byte, error) {
+func setScalar(content []byte, value string, after []string, path ...string) ([]byte, error) {
 	d, err := parseDocument(content)
 	if err != nil {
 		return nil, err
 	}
 	name := strings.Join(path, ".")
 	p, found := d.find(path...)
-	if found && p.shared && len(path) == 1 && !value.is(p.value) {
+	if found && p.shared && len(path) == 1 && !isScalar(p.value, value) {
 		found = false // an explicit key overrides a merged one
 	}
 	var edited []byte
 	switch {
 	case found && p.times > 1:
 		return nil, fmt.Errorf("line %d: %s appears %d times", p.key.Line, name, p.times)
-	case found && value.is(p.value):
+	case found && isScalar(p.value, value):
 		return content, nil
 	case found && p.shared:
 		return nil, p.own(name)
@@ -404,13 +385,13 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 			return nil, fmt.Errorf("line %d: %s has no value, and one cannot be inserted", p.key.Line, name)
 		}
 		end += colon + 1
-		edited = splice(content, end, end, " "+value.write(yaml.DoubleQuotedStyle, p.flow))
+		edited = splice(content, end, end, " "+quoted(value, yaml.DoubleQuotedStyle, p.flow))
 	case found:
 		start, end, err := d.span(p.value)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		edited = splice(content, start, end, value.write(p.value.Style, p.flow))
+		edited = splice(content, start, end, quoted(value, p.value.Style, p.flow))
 	case len(path) != 1:
 		return nil, fmt.Errorf("%s is not in the file", name)
 	default:
@@ -418,20 +399,16 @@ func setScalar(content []byte, value scalar, after []string, path ...string) ([]
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return edited, d.check(edited, func(n *yaml.Node) bool { return value.is(n) }, path...)
+	return edited, d.check(edited, func(n *yaml.Node) bool { return isScalar(n, value) }, path...)
 }
 
 // insert adds a key to the top-level mapping, following the last key of after that is present.
 // If an empty line follows that key, the new key is also separated by empty lines.
-func (d *document) insert(key string, value scalar, after []string) ([]byte, error) {
+func (d *document) insert(key string, value string, after []string) ([]byte, error) {
 	if d.root.Style&yaml.FlowStyle != 0 {
 		return nil, errors.New("missing, and cannot be added automatically to a mapping in brackets")
 	}
-	style := yaml.DoubleQuotedStyle
-	if value.bare {
-		style = 0
-	}
-	entry := strings.Repeat(" ", d.root.Column-1) + key + ": " + value.write(style, false)
+	entry := strings.Repeat(" ", d.root.Column-1) + key + ": " + quoted(value, yaml.DoubleQuotedStyle, false)
 	eol := lineBreak(d.src)
 	for _, name := range slices.Backward(after) {
 		p, found := d.find(name)
@@ -498,7 +475,7 @@ func setList(content []byte, items []string, path ...string) ([]byte, error) {
 		if strings.Contains(p.value.Value, ", ") {
 			separator = ", "
 		}
-		return setScalar(content, scalar{text: strings.Join(items, separator)}, nil, path...)
+		return setScalar(content, strings.Join(items, separator), nil, path...)
 	}
 	if p.value.Kind != yaml.SequenceNode || p.value.Anchor != "" {
 		return nil, fmt.Errorf("line %d: %s is neither text nor a list, or has an anchor; it is not edited automatically", p.key.Line, name)
@@ -514,7 +491,7 @@ func setList(content []byte, items []string, path ...string) ([]byte, error) {
 	}
 	return edited, d.check(edited, func(n *yaml.Node) bool {
 		return n.Kind == yaml.SequenceNode && slices.EqualFunc(n.Content, items, func(n *yaml.Node, item string) bool {
-			return scalar{text: item}.is(n)
+			return isScalar(n, item)
 		})
 	}, path...)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -68,7 +69,7 @@ func TestIdentify(t *testing.T) {
 		"text":          []byte("this is no log at all, but a text of some length"),
 	} {
 		_, err := view.Identify(bad)
-		require.ErrorIs(t, err, view.ErrNoIdentity, name)
+		require.ErrorIs(t, err, datadir.ErrNoIdentity, name)
 	}
 }
 
@@ -80,7 +81,7 @@ func FuzzIdentify(f *testing.F) {
 	f.Fuzz(func(t *testing.T, head []byte) {
 		who, err := view.Identify(head)
 		if err != nil {
-			if !errors.Is(err, view.ErrNoIdentity) || who != (view.Identity{}) {
+			if !errors.Is(err, datadir.ErrNoIdentity) || who != (view.Identity{}) {
 				t.Fatalf("%v, %v", who, err)
 			}
 			return

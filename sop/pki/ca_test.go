@@ -57,7 +57,7 @@ func TestNewCA(t *testing.T) {
 	require.Equal(t, start().Add(-time.Hour), ca.Cert.NotBefore)
 	require.Equal(t, start().Add(36500*24*time.Hour), ca.Cert.NotAfter)
 	require.Equal(t, x509.ECDSA, ca.Cert.PublicKeyAlgorithm)
-	require.NoError(t, ca.Verifies(ca.CertPEM))
+	require.NoError(t, ca.Cert.CheckSignatureFrom(ca.Cert))
 
 	_, err := NewCA(iotest.ErrReader(errors.New("dry")), start())
 	require.ErrorContains(t, err, "dry")
@@ -181,7 +181,6 @@ func TestOpenSSLAgrees(t *testing.T) {
 		pair, err := ca.Issue(rand.Reader, time.Now(), Leaf{Name: "etcd-1", Host: "10.10.10.10"})
 		require.NoError(t, err, "%v", kind)
 		require.NoError(t, CheckLeaf(pair, ca.CertPEM, "10.10.10.10", time.Now(), 24*time.Hour))
-		require.NoError(t, ca.Verifies(pair.CertPEM))
 	}
 	encrypted := filepath.Join(t.TempDir(), "ca.key")
 	for _, args := range [][]string{

@@ -161,30 +161,6 @@ func joined(faults []error) error {
 	return fmt.Errorf(format, args...)
 }
 
-// Verifies checks that this CA signed a certificate, such as one that a running member
-// presents. It ignores validity periods and names, because it only determines whether this is
-// the members' CA. If it is not, the error is ErrUnknownAuthority.
-func (ca *CA) Verifies(certPEM []byte) error {
-	parsed, err := parseCerts(certPEM)
-	if err != nil {
-		return fmt.Errorf("verify certificate: %w", err)
-	}
-	leaf := parsed[0]
-	// The presented chain may lead to the CA through intermediate certificates.
-	chain := parsed[1:]
-	for at := leaf; ; {
-		if at.Equal(ca.Cert) || at.CheckSignatureFrom(ca.Cert) == nil {
-			return nil
-		}
-		if len(chain) == 0 || at.CheckSignatureFrom(chain[0]) != nil {
-			return fmt.Errorf("certificate of %q: %w", leaf.Subject.CommonName, finding{ErrUnknownAuthority, fmt.Sprintf(
-				"certificate signed by unknown authority: it was signed by %q, not by the key of the local CA %q %s, even if the names are the same. Find the files/pki that the cluster was created with",
-				leaf.Issuer.CommonName, ca.Cert.Subject.CommonName, fingerprint(ca.Cert))})
-		}
-		at, chain = chain[0], chain[1:]
-	}
-}
-
 // NotAfter returns the expiry time of a certificate, or zero if certPEM is not a certificate.
 func NotAfter(certPEM []byte) time.Time {
 	parsed, err := parseCerts(certPEM)

@@ -126,16 +126,5 @@ func TestCheckLeafLooksAtTheCAsTime(t *testing.T) {
 	// Use the same CA as an intermediate that is sent with the leaf.
 	chain := append(append([]byte{}, pair.CertPEM...), between.CertPEM...)
 	require.NoError(t, CheckLeaf(Pair{CertPEM: chain}, root.CertPEM, "10.0.0.1", start(), 0))
-	require.NoError(t, root.Verifies(chain))
-	require.ErrorIs(t, root.Verifies(pair.CertPEM), ErrUnknownAuthority, "the step between is missing")
-}
-
-func TestVerifies(t *testing.T) {
-	ca, second := newCA(t), newCA(t)
-	pair := issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.10", Validity: time.Nanosecond})
-	require.NoError(t, ca.Verifies(pair.CertPEM), "time is left aside")
-	err := second.Verifies(pair.CertPEM)
-	require.ErrorIs(t, err, ErrUnknownAuthority)
-	require.ErrorContains(t, err, "certificate signed by unknown authority")
-	require.ErrorContains(t, second.Verifies(nil), "it contains no certificate")
+	require.ErrorIs(t, CheckLeaf(pair, root.CertPEM, "10.0.0.1", start(), 0), ErrUnknownAuthority, "the step between is missing")
 }

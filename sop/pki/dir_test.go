@@ -43,7 +43,7 @@ func TestSaveAndLoad(t *testing.T) {
 	got, err := d.Load()
 	require.NoError(t, err)
 	require.Equal(t, ca.CertPEM, got.CertPEM)
-	require.NoError(t, got.Verifies(issue(t, ca, Leaf{Name: "m", Host: "10.0.0.1"}).CertPEM))
+	require.NoError(t, CheckLeaf(issue(t, got, Leaf{Name: "m", Host: "10.0.0.1"}), ca.CertPEM, "10.0.0.1", start(), 0))
 
 	err = d.Save(newCA(t))
 	require.ErrorIs(t, err, ErrExists)

@@ -164,12 +164,6 @@ func (c failedCheck) findings() (all []advice.Note) {
 	return all
 }
 
-// Verdict says in one sentence whether the safeguards would let a run begin now. Waived names
-// the safeguards that the run would skip.
-func (p Plan) Verdict(v view.View, waived ...string) string {
-	return checksResult(p.failedChecks(v, waived))
-}
-
 func checksResult(checks []failedCheck) string {
 	deciding, _ := splitDeciding(checks)
 	return resultNaming(strings.Join(safeguardsOf(deciding), ", "), checks)

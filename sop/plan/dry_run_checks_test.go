@@ -50,7 +50,6 @@ func TestEveryFormOfADryRunAgrees(t *testing.T) {
 				var v view.View
 				v.WaivedSafeguards = tc.waived
 				require.Contains(t, p.Summary(v, tc.waived...), tc.summary)
-				require.Contains(t, p.Verdict(v, tc.waived...), tc.summary)
 				require.Contains(t, p.Text(v), tc.body)
 				rec := p.Record("p", v, tc.waived...)
 				require.Equal(t, tc.record, plan.PlanRecord{Refused: rec.Refused, Awaited: rec.Awaited, NeedRoot: rec.NeedRoot})

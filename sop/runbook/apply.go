@@ -62,9 +62,6 @@ func (a *application) listCommands(r *Runbook) {
 	}
 }
 
-// Subjects implements plan.MultiHost.
-func (a *application) Subjects() []string { return a.review.Leaving }
-
 func (a *application) isAbandoned() bool { return a.options.Resume == target.ResumeAbandon }
 
 // Open implements engine.Sequence.
@@ -208,7 +205,6 @@ func (a *application) checkCovers(v view.View) error {
 type recheck struct{ a *application }
 
 func (r recheck) String() string     { return r.a.String() }
-func (r recheck) Subjects() []string { return r.a.Subjects() }
 func (r recheck) Asks(s *view.Scope) { reconcile.Asks(s) }
 
 func (r recheck) Plan(v view.View) (plan.Plan, error) {

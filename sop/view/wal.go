@@ -16,9 +16,6 @@ type Position = datadir.Position
 // of the Last entry, and raft's Term, Vote and Commit. It is Torn if its last record is incomplete.
 type RaftLog = datadir.RaftLog
 
-// ErrNoIdentity means that a WAL segment does not begin with a member ID and a cluster ID.
-var ErrNoIdentity = datadir.ErrNoIdentity
-
 // ErrLog means that a write-ahead log cannot be read.
 var ErrLog = datadir.ErrLog
 

@@ -63,12 +63,11 @@ type Machine struct {
 
 	files sync.Mutex // serializes file changes
 
-	mu        sync.Mutex // guards the fields below
-	on        bool
-	boots     int
-	bootID    string
-	units     map[string]*unit
-	occupants map[*exec.Cmd]occupant
+	mu     sync.Mutex // guards the fields below
+	on     bool
+	boots  int
+	bootID string
+	units  map[string]*unit
 	// managerEnv is the environment that every service inherits.
 	managerEnv []string
 	// told caches the versions that real programs reported, keyed by file identity, because a
@@ -115,15 +114,14 @@ func New(c Config) (*Machine, error) {
 		return nil, fmt.Errorf("read owners of %s: %w", c.Name, err)
 	}
 	m := &Machine{
-		name:      c.Name,
-		root:      tree(c.Root),
-		config:    c,
-		shared:    shared,
-		mounts:    map[string]bool{},
-		owners:    table,
-		units:     map[string]*unit{},
-		occupants: map[*exec.Cmd]occupant{},
-		told:      map[string]string{},
+		name:   c.Name,
+		root:   tree(c.Root),
+		config: c,
+		shared: shared,
+		mounts: map[string]bool{},
+		owners: table,
+		units:  map[string]*unit{},
+		told:   map[string]string{},
 	}
 	for _, dir := range c.Mounts {
 		m.mounts[path.Clean(dir)] = true
@@ -231,9 +229,6 @@ func (m *Machine) PowerOff() {
 	m.on = false
 	for _, u := range m.units {
 		m.cut(u)
-	}
-	for cmd := range m.occupants {
-		_ = cmd.Process.Kill()
 	}
 	m.mu.Unlock()
 	m.children.Wait()

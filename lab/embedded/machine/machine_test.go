@@ -204,24 +204,15 @@ func TestPowerFailsUnderAStart(t *testing.T) {
 func TestPortsAndDials(t *testing.T) {
 	m := newMachine(t)
 	port := freePort(t)
-	free := freePort(t)
-	release, err := m.Occupy(port, "nginx")
-	require.NoError(t, err)
-	open, closed := fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", free)
-	facts := look(t, m, host.Question{Ports: []int{port, free}, Dial: []string{open, closed}})
-	require.Equal(t, map[int]string{port: "nginx"}, facts.Ports)
-	require.Empty(t, facts.Dials[open])
-	require.Contains(t, facts.Dials[closed], "connection refused")
-	_, err = m.Occupy(port, "caddy")
-	require.ErrorContains(t, err, "address already in use")
-	release()
-	require.Empty(t, look(t, m, host.Question{Ports: []int{port}}).Ports)
-
-	// Machines that share a network do not see each other's listeners.
+	open, closed := fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", freePort(t))
 	l, err := net.Listen("tcp", open)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
-	require.Empty(t, look(t, m, host.Question{Ports: []int{port}}).Ports)
+
+	facts := look(t, m, host.Question{Ports: []int{port}, Dial: []string{open, closed}})
+	require.Empty(t, facts.Dials[open])
+	require.Contains(t, facts.Dials[closed], "connection refused")
+	require.Empty(t, facts.Ports, "machines that share a network do not see each other's listeners")
 }
 
 // freePort returns a port that is free on all addresses.

@@ -44,8 +44,6 @@ func MemberMain(args []string) {
 		}
 		fmt.Print(table)
 		os.Exit(0)
-	case roleListen:
-		occupy(t)
 	}
 	owners, err := readOwners(t.Root)
 	if err != nil && t.Role == roleEtcd {
@@ -172,24 +170,5 @@ func idle(t task) {
 		case !stubborn:
 			exitBySignal(syscall.SIGTERM)
 		}
-	}
-}
-
-func occupy(t task) {
-	address := ":" + t.Args[1]
-	if t.Loopback != nil {
-		address = t.Loopback.bind(address)[0]
-	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		die(1, err)
-	}
-	fmt.Print(listening)
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			die(1, err)
-		}
-		_ = conn.Close()
 	}
 }

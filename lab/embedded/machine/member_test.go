@@ -342,9 +342,9 @@ func TestStartThatEtcdRefuses(t *testing.T) {
 	do(t, p.Machine, systemctl(host.Stop, etcdUnit))
 	require.Contains(t, journal(t, p.Machine, etcdUnit), "open /etc/etcd/etcd.conf: no such file or directory")
 
-	release, err := p.Occupy(p.client, "nginx")
+	other, err := net.Listen("tcp", fmt.Sprintf(":%d", p.client))
 	require.NoError(t, err)
-	defer release()
+	defer func() { require.NoError(t, other.Close()) }()
 	p.install(t, all, "new", "60")
 	require.Error(t, p.Do(t.Context(), systemctl(host.Restart, etcdUnit)))
 	do(t, p.Machine, systemctl(host.Stop, etcdUnit))

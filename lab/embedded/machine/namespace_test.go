@@ -70,10 +70,7 @@ func TestNamespace(t *testing.T) {
 	require.Contains(t, text, "2379")
 	// Listening on 127.0.0.1 twice would fail with "address already in use".
 	do(t, m, write("/etc/etcd/etcd.conf", replaceListen(text)), systemctl(host.Start, etcdUnit))
-	release, err := m.Occupy(port, "nginx")
-	require.NoError(t, err)
-	defer release()
-	require.Equal(t, map[int]string{port: "nginx", 2379: "etcd", 2380: "etcd"},
+	require.Equal(t, map[int]string{2379: "etcd", 2380: "etcd"},
 		look(t, m, host.Question{Ports: []int{port, 2379, 2380, 2381}}).Ports)
 	b := look(t, m, host.Question{Etcd: "/usr/bin/etcd"}).Etcd
 	require.Equal(t, machine.EmbeddedVersion(), b.Version)

@@ -3,13 +3,11 @@
 package machine
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -51,7 +49,6 @@ const (
 	roleEtcdutl = "etcdutl" // restore a member's data from a snapshot
 	roleIdle    = "idle"    // run IdleProgram
 	roleExec    = "exec"    // execute a real program in the root
-	roleListen  = "listen"  // listen on the port in Args
 	roleSockets = "sockets" // print the listening sockets of the network namespace
 	roleAddrs   = "addrs"   // print the addresses of the network namespace
 	roleTables  = "tables"  // print the TCP socket tables of the network namespace
@@ -301,71 +298,13 @@ func (m *Machine) awaitReady(u *unit, run int, r *readiness) {
 	}
 }
 
-// An occupant is a program that listens on a port and belongs to no unit.
-type occupant struct {
-	port    int
-	command string
-}
-
-// Occupy starts a program outside of any unit that listens on port, and returns a function
-// that stops it. PowerOff also stops it.
-func (m *Machine) Occupy(port int, command string) (release func(), err error) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, fmt.Errorf("occupy port %d of %s: %w", port, m.name, err)
-	}
-	defer func() { _ = r.Close() }()
-	cmd := m.taskCommand(task{Role: roleListen, Args: []string{command, strconv.Itoa(port)}, Env: baseEnv()})
-	cmd.Stdout, cmd.Stderr = w, w
-	m.mu.Lock()
-	if !m.on {
-		m.mu.Unlock()
-		_ = w.Close()
-		return nil, m.unreachable()
-	}
-	err = m.config.Spawn(cmd)
-	_ = w.Close()
-	if err != nil {
-		m.mu.Unlock()
-		return nil, fmt.Errorf("occupy port %d of %s: %w", port, m.name, err)
-	}
-	m.occupants[cmd] = occupant{port, command}
-	m.children.Add(1)
-	m.mu.Unlock()
-	gone := make(chan struct{})
-	go func() {
-		defer m.children.Done()
-		defer close(gone)
-		_ = cmd.Wait() // it was killed, or wrote its error to the pipe
-		m.mu.Lock()
-		delete(m.occupants, cmd)
-		m.mu.Unlock()
-	}()
-	line, err := bufio.NewReader(r).ReadString('\n')
-	if line != listening {
-		_ = cmd.Process.Kill()
-		<-gone
-		return nil, fmt.Errorf("occupy port %d of %s: %s", port, m.name, strings.TrimSpace(line))
-	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("occupy port %d of %s: %w", port, m.name, err)
-	}
-	return func() {
-		_ = cmd.Process.Kill()
-		<-gone
-	}, nil
-}
-
-// listening is the line that an occupant prints once it is listening.
-const listening = "listening\n"
-
 // listeners maps each listening port to the command that holds it.
 func (m *Machine) listeners(ctx context.Context) (map[int]string, error) {
 	table, err := m.networkSays(ctx, listeningSockets, roleSockets)
 	if err != nil {
 		return nil, fmt.Errorf("read listening sockets: %w", err)
 	}
-	known, commands := m.sockets()
+	known, guess := m.sockets()
 	holders := map[int]string{}
 	for line := range strings.Lines(table) {
 		var port int
@@ -384,7 +323,7 @@ func (m *Machine) listeners(ctx context.Context) (map[int]string, error) {
 			// The socket is another machine's, or the port is already known from another
 			// address.
 		default:
-			holders[port] = commands(port)
+			holders[port] = guess
 		}
 	}
 	return holders, nil
@@ -408,13 +347,12 @@ func (m *Machine) networkSays(ctx context.Context, look func() (string, error), 
 }
 
 // sockets returns the command that holds each socket of this machine's processes, and a
-// function that guesses the command for a port whose socket was not found. The guess is needed
+// guess of the command for a socket that was not found. The guess is needed
 // because /proc may belong to another PID namespace, where it does not show these processes.
-func (m *Machine) sockets() (byInode map[string]string, guess func(port int) string) {
+func (m *Machine) sockets() (byInode map[string]string, guess string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	byInode = map[string]string{}
-	byPort := map[int]string{}
 	var running []string
 	self, err := os.Readlink("/proc/self")
 	placed := err == nil && self == strconv.Itoa(os.Getpid())
@@ -441,19 +379,10 @@ func (m *Machine) sockets() (byInode map[string]string, guess func(port int) str
 			note(u.cmd.Process.Pid, name)
 		}
 	}
-	for cmd, o := range m.occupants {
-		byPort[o.port] = o.command
-		note(cmd.Process.Pid, o.command)
+	if !placed && len(running) == 1 {
+		return byInode, running[0]
 	}
-	return byInode, func(port int) string {
-		if command := byPort[port]; command != "" {
-			return command
-		}
-		if !placed && len(running) == 1 {
-			return running[0]
-		}
-		return host.UnknownListener
-	}
+	return byInode, host.UnknownListener
 }
 
 // socketTables returns the kernel's TCP socket tables for the network namespace of the calling

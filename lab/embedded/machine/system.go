@@ -85,9 +85,6 @@ func (m *Machine) processes(programs []string) map[string][]host.Process {
 			all = append(all, p)
 		}
 	}
-	for cmd, o := range m.occupants {
-		all = append(all, host.Process{PID: cmd.Process.Pid, User: "root", Args: []string{o.command}, Exe: path.Join("/usr/bin", o.command), Dir: "/", Env: baseEnv()})
-	}
 	slices.SortFunc(all, func(a, b host.Process) int { return cmp.Compare(a.PID, b.PID) })
 	found := map[string][]host.Process{}
 	for _, p := range all {

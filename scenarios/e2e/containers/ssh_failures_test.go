@@ -393,7 +393,7 @@ exec /usr/bin/sync "$@"`)
 		_, err := s.machine(t, h10).Run(s.ctx, "test", "-e", "/run/held")
 		return err == nil
 	}, 3*time.Minute, 100*time.Millisecond, "a write of etcd.conf")
-	require.NoError(t, s.machine(t, h10).Block(s.ctx, container.Block{Port: 22, Reject: true}))
+	require.NoError(t, s.machine(t, h10).RejectPort(s.ctx, 22))
 	s.sh(t, h10, "kill -KILL $(cat /run/held) $(pgrep -u dba)")
 	status, said := o.end(t)
 	require.Equal(t, 4, status, "a write that nobody has heard of")

@@ -34,10 +34,9 @@ func TestRehearseMaintenance(t *testing.T) {
 		labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
 	})
 	for name, c := range map[string]struct {
-		args   []string
-		does   string // an expected step; empty if there is nothing to do
-		alarms []procedure.AlarmStatus
-		holds  bool // the twin has production's data
+		args  []string
+		does  string // an expected step; empty if there is nothing to do
+		holds bool   // the twin has production's data
 	}{
 		"move the leader": {args: []string{"moveLeader"}, does: "transfer the leadership", holds: true},
 		"defragment":      {args: []string{"defrag"}},
@@ -46,14 +45,14 @@ func TestRehearseMaintenance(t *testing.T) {
 		"another CA":      {args: []string{"rotateCerts", "-ca=trust"}, does: "restart etcd"},
 		"sign":            {args: []string{"rotateCerts", "-ca=sign"}, does: "issue the certificate"},
 		"retire":          {args: []string{"rotateCerts", "-ca=retire"}, does: "archive the CA's files"},
-		"disarm":          {args: []string{"alarm:disarm"}, does: "disarm NOSPACE", alarms: []procedure.AlarmStatus{{Kind: "NOSPACE", Host: h11}, {Kind: "NOSPACE", Member: "1267"}}, holds: true},
+		"disarm":          {args: []string{"alarm:disarm"}},
 		"client env":      {args: []string{"clientEnv", "-notafter=00:00"}, does: "write etcdctl.sh"},
 		"enable auth":     {args: []string{"enableAuth"}, does: "enable authentication", holds: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			spec := rehearse.RehearseSpec{
-				Inventory: []byte(labtest.ThreeHosts), Args: c.args, Revision: 50_000, Alarms: c.alarms,
+				Inventory: []byte(labtest.ThreeHosts), Args: c.args, Revision: 50_000,
 				Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 			}
 			if c.holds {

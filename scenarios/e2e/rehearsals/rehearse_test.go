@@ -109,15 +109,14 @@ func TestRehearseRefused(t *testing.T) {
 	require.Contains(t, strings.Join(sum.Reasons, "\n"), "known-host")
 }
 
-// The twin is created with production's members, regardless of the inventory, and then gets
-// production's inventory.
+// The twin is created without the host that is to be added, and then gets production's inventory.
 func TestRehearseTwin(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	drifted := strings.Replace(labtest.ThreeHosts, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
 	require.NotEqual(t, labtest.ThreeHosts, drifted)
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
-		Inventory: []byte(drifted), Args: []string{"addMember", "10.10.10.13"}, Members: []string{"10.10.10.10", "10.10.10.11", "10.10.10.12"},
+		Inventory: []byte(drifted), Args: []string{"addMember", "10.10.10.13"},
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
 	})
 	require.NoError(t, err)
@@ -155,26 +154,12 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 func TestRehearseApart(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	drifted := strings.Replace(labtest.ThreeHosts, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
-	for name, c := range map[string]struct {
-		inventory string
-		args      []string
-		want      result.Verdict
-	}{
-		"told to":                {labtest.ThreeHosts, []string{"addMember", "10.10.10.13", "-inventory=patch"}, result.Pass},
-		"a host is none already": {drifted, []string{"removeMember", h12}, result.Unknown}, // refused, as in production
-		"a spare host":           {drifted, []string{"restart", "-soak=0s"}, result.Pass},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
-				Inventory: []byte(c.inventory), Args: c.args, Members: []string{h10, h11, h12},
-				Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
-			})
-			require.NoError(t, err)
-			require.Equal(t, c.want, sum.Verdict, sum.Reasons)
-		})
-	}
+	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
+		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13", "-inventory=patch"},
+		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+	})
+	require.NoError(t, err)
+	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 }
 
 // The twin has the data from a snapshot of the real cluster, and the report says what to

@@ -30,7 +30,6 @@ func TestRowsMakeSense(t *testing.T) {
 	for _, tier := range scenario.Tiers() {
 		require.Positive(t, tiers[tier], "tier %s has nothing of its own", tier)
 	}
-	require.Contains(t, scenario.ListText([]scenario.Scenario{{Name: "x", Pending: "there is no such procedure"}}), "PENDING: there is no such procedure")
 }
 
 // A scenario that accepts exit status 0 must not also accept a refusal (status 3). Faults are
@@ -79,7 +78,7 @@ func TestBuiltInScenariosUseStepIDs(t *testing.T) {
 	for _, s := range all {
 		steps := slices.Clone(s.Swarm)
 		for _, k := range s.Strikes {
-			steps = append(steps, k.At.Step, k.Until.Step)
+			steps = append(steps, k.At.Step)
 		}
 		require.Subset(t, append(scenario.ProcedureOf(s.Procedure).StepNames(), ""), steps, s.Name)
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 func TestExploreMoments(t *testing.T) {
-	r := execute.WithVotersAtStart(execute.Result{Scenario: scenario.Scenario{Procedure: "script ./add.sh"}}, 3)
+	r := execute.Result{Scenario: scenario.Scenario{Procedure: "script ./add.sh"}, VotersAtStart: 3}
 	for i, step := range []plan.StepID{"etcdctl-member-add", "etcdctl-get", "etcdctl-member-add", moment.MemberAdded, moment.LearnerAdded, "ssh", "ssh", moment.Promoted} {
 		r.Points = append(r.Points, moment.Moment{N: i + 1, Step: i + 1, StepID: step, State: journal.Began, Host: "10.20.0.4"})
 	}

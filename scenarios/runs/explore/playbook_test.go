@@ -14,7 +14,7 @@ import (
 )
 
 func TestMomentsOfAPlaybookAreItsTasks(t *testing.T) {
-	r := execute.WithVotersAtStart(execute.Result{Scenario: scenario.Scenario{Procedure: "script ansible-playbook a.yml"}}, 3)
+	r := execute.Result{Scenario: scenario.Scenario{Procedure: "script ansible-playbook a.yml"}, VotersAtStart: 3}
 	reach := func(step, title, host string) {
 		n := len(r.Points) + 1
 		r.Points = append(r.Points, moment.Moment{N: n, Step: n, StepID: plan.StepID(step), Title: title, Host: host, State: journal.Began})

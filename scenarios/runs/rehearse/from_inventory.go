@@ -30,7 +30,7 @@ func (rh *rehearsal) fromInventory(spec RehearseSpec) (err error) {
 	if err != nil {
 		return err
 	}
-	rh.hasCluster, rh.alarms, rh.version = len(spec.Members) > 0, spec.Alarms, spec.Version
+	rh.version = spec.Version
 	if rh.version == "" && rh.procedure.CreatesCluster && rig.HasEtcd(g.Version) {
 		rh.version = g.Version // the version that hosts without etcd will get
 	}
@@ -52,22 +52,20 @@ func (rh *rehearsal) fromInventory(spec RehearseSpec) (err error) {
 	if rh.Inventory, left, err = rig.TwinInventory(context.Background(), inv, spec.Group, named, cmp.Or(rh.version, machine.EmbeddedVersion())); err != nil {
 		return err
 	}
-	rh.Limits = slices.Concat(rh.Limits, left, spec.Unlike, []string{"production's times: the twin has the inventory's timing settings, and not production's load, disks and network"})
+	rh.Limits = slices.Concat(rh.Limits, left, []string{"production's times: the twin has the inventory's timing settings, and not production's load, disks and network"})
 	if spec.Snapshot == "" {
 		rh.Limits = append(rh.Limits, "production's data size")
 	}
 	if g, err = rig.ParseGroup(rh.Inventory, spec.Group); err != nil {
 		return err
 	}
-	rh.args, rh.Members = append(rh.args[:1], rig.MapHostsInArgs(rh.args[1:], rig.AliasResolver(inv))...), rig.MapHosts(spec.Members, rig.AliasResolver(inv))
-	if len(rh.Members) == 0 {
-		for _, h := range g.Hosts {
-			if !rh.procedure.SubjectIsNew || !slices.Contains(strings.Split(rh.args[1], ","), h.Name) {
-				rh.Members = append(rh.Members, h.Name)
-			}
+	rh.args = append(rh.args[:1], rig.MapHostsInArgs(rh.args[1:], rig.AliasResolver(inv))...)
+	for _, h := range g.Hosts {
+		if !rh.procedure.SubjectIsNew || !slices.Contains(strings.Split(rh.args[1], ","), h.Name) {
+			rh.Members = append(rh.Members, h.Name)
 		}
-		rh.Limits = append(rh.Limits, "whether production's members match the inventory: they were not queried")
 	}
+	rh.Limits = append(rh.Limits, "whether production's members match the inventory: they were not queried")
 	for _, h := range g.Hosts {
 		rh.AddSpare(h.Name)
 	}
@@ -92,7 +90,7 @@ func (rh *rehearsal) create() []execute.Step {
 
 // rebuilds reports whether createCluster must first clear an existing cluster.
 func (rh *rehearsal) rebuilds() bool {
-	return rh.hasCluster || slices.ContainsFunc(rh.args, func(w string) bool {
+	return slices.ContainsFunc(rh.args, func(w string) bool {
 		name, value, given := strings.Cut(w, "=")
 		on, err := strconv.ParseBool(value)
 		return name == "-clean" && (!given || err == nil && on)

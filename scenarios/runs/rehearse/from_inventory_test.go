@@ -37,7 +37,7 @@ func TestTwinListsAliasesByAddress(t *testing.T) {
 	require.NoError(t, err)
 	content, err := kubespray.Inventory()
 	require.NoError(t, err)
-	twin, err := newRehearsal(RehearseSpec{Inventory: content, Group: "etcd", Members: []string{"node1", "node2", "node3"}, Args: []string{"addMember", "node4"}})
+	twin, err := newRehearsal(RehearseSpec{Inventory: content, Group: "etcd", Args: []string{"addMember", "node4"}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"addMember", fake.Host13}, twin.args)
 	hosts, err := rig.HostsOf(rig.Spec{Inventory: twin.FoundingInventory, Group: "etcd", Spares: twin.Spares})

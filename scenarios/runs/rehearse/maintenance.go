@@ -2,14 +2,10 @@ package rehearse
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
@@ -18,7 +14,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -102,21 +97,8 @@ func (rh *rehearsal) withEarlierPhases(call []string, _ *execute.Executor, main 
 	return nil
 }
 
-// withAlarms raises RehearseSpec.Alarms just before the command, while the load is running.
-func (rh *rehearsal) withAlarms(_ []string, ex *execute.Executor, main *execute.Invocation) []execute.Step {
+func (rh *rehearsal) withoutGapLimit(_ []string, _ *execute.Executor, main *execute.Invocation) []execute.Step {
 	main.LimitGaps = false // an alarm blocks all writes
-	main.Begin = func(ctx context.Context, _ []string) error {
-		for _, a := range rh.alarms {
-			if !slices.Contains(rh.Members, a.Host) {
-				continue
-			}
-			a.Host = ex.Rig.Backend.Here(a.Host)
-			if err := raiseAlarm(ctx, ex, a); err != nil {
-				return fmt.Errorf("raise %s of the member on %s: %w", a.Kind, a.Host, err)
-			}
-		}
-		return nil
-	}
 	return nil
 }
 
@@ -178,29 +160,4 @@ func writeRevisions(ctx context.Context, ex *execute.Executor, n int) (revision 
 		revision = r.Header.Revision
 	}
 	return revision, nil
-}
-
-// raiseAlarm raises an alarm on behalf of the member on a.Host.
-func raiseAlarm(ctx context.Context, ex *execute.Executor, a procedure.AlarmStatus) error {
-	kind, isKnown := pb.AlarmType_value[a.Kind]
-	if !isKnown {
-		return errors.New("unknown alarm type")
-	}
-	etcd, err := ex.Rig.Client(ctx, a.Host)
-	if err != nil {
-		return err
-	}
-	defer etcd.Close()
-	client, ok := etcd.(*clientv3.Client)
-	if !ok {
-		return errors.New("this client cannot raise an alarm")
-	}
-	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
-	status, err := maintenance.Status(ctx, &pb.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	request := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType(kind)}
-	_, err = maintenance.Alarm(ctx, request)
-	return err
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -37,24 +36,17 @@ type RehearseSpec struct {
 	// as -confirm, are removed or replaced.
 	Args []string
 	// Production is the real cluster as it is now. If it is set, the twin is built from its
-	// capture, and Members, Unlike, Version and Alarms are ignored. If it is nil, the twin is a
+	// capture, and Version is ignored. If it is nil, the twin is a
 	// new, healthy cluster that is made from the inventory.
 	Production *Production
-	// Members lists the hosts that are currently members, which may differ from the inventory.
-	// If it is empty, all hosts of the inventory are used, except one that is to be added.
-	Members []string
-	// Unlike lists the ways in which production's members differ from the twin's.
-	Unlike []string
 	// Version is production's etcd version, if known.
 	Version string
 	Cache   string // directory for etcd binaries of other versions; see Etcds
 	// Snapshot is the absolute path of a snapshot of the real cluster to restore into the
 	// twin. If it is empty, the twin has generated data, or none without Production.
 	Snapshot string
-	// Revision is production's latest revision, if known. Alarms lists production's active
-	// alarms.
+	// Revision is production's latest revision, if known.
 	Revision int64
-	Alarms   []procedure.AlarmStatus
 	// Faults are injected into the procedure; see ParseFaults.
 	Faults []scenario.Strike
 
@@ -170,10 +162,7 @@ type rehearsal struct {
 	backupsLeftOut  []plan.StepRecord
 	settingsLeftOut []string
 
-	// Of a twin that is made from the inventory:
-	hasCluster bool   // production has a cluster
-	version    string // initial etcd version; empty for the built-in one
-	alarms     []procedure.AlarmStatus
+	version string // initial etcd version of a twin that is made from the inventory; empty for the built-in one
 }
 
 // differs reports whether the twin does something else than production would.

@@ -58,7 +58,7 @@ func twinSetupOf(name string) twinSetup {
 	case "compact":
 		return twinSetup{prepare: (*rehearsal).planCompaction, adjust: (*rehearsal).withHistory, isForMainOnly: true}
 	case "alarm:disarm":
-		return twinSetup{adjust: (*rehearsal).withAlarms}
+		return twinSetup{adjust: (*rehearsal).withoutGapLimit}
 	case "rotateCerts":
 		return twinSetup{prepare: (*rehearsal).noteTrustOfClients, adjust: (*rehearsal).withEarlierPhases}
 	case "enableAuth":

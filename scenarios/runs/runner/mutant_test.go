@@ -36,7 +36,6 @@ func TestMutantsAreToBeCaught(t *testing.T) {
 		for _, name := range m.Caught {
 			i := slices.IndexFunc(all, func(s scenario.Scenario) bool { return s.Name == name })
 			require.GreaterOrEqual(t, i, 0, "%s: there is no scenario %s", m.Name, name)
-			require.Empty(t, all[i].Pending, "%s: %s cannot be played", m.Name, name)
 		}
 		found, err := MutantNamed(m.Name)
 		require.NoError(t, err)

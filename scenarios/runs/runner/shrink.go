@@ -15,13 +15,6 @@ import (
 // failureText may be intermittent.
 const shrinkTries = 2
 
-// Shrink reduces a failed scenario for as long as it still fails for the same reason, by
-// dropping faults, the load, and the commands before and after. It returns the smallest
-// version, which keeps the name, because its seeds derive from that.
-func Shrink(ctx context.Context, r execute.Result, spec SuiteSpec) scenario.Scenario {
-	return shrink(r.Scenario, spec.failsLike(ctx, r))
-}
-
 // failsLike returns a function that runs a scenario, and reports whether it fails as r did.
 func (spec SuiteSpec) failsLike(ctx context.Context, r execute.Result) func(scenario.Scenario) bool {
 	one := spec.PlaySpec

@@ -116,7 +116,7 @@ func (m *Machine) race(c *Cluster) {
 }
 
 func (m *Machine) offersPatroni() bool {
-	return m != nil && m.On && m.Patroni != nil && m.Patroni.On && !m.Patroni.Unreachable
+	return m != nil && m.On && m.Patroni != nil && m.Patroni.On
 }
 
 func (p *patroniProcess) logsInTo(c *Cluster) bool {

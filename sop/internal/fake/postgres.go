@@ -89,7 +89,6 @@ type patroniProcess struct {
 	Allowlist     bool      // its REST API denies each POST
 	RestartAt     string    // of a scheduled restart
 	Upstream      string    // the host in its primary_conninfo
-	Unreachable   bool      // for the other hosts
 	Silent        bool      // its REST API does not respond
 	Hangs         bool      // /liveness says that its loop does not run
 	Deaf          bool      // it cannot read its file again
@@ -98,7 +97,6 @@ type patroniProcess struct {
 	hup           bool      // a reload is pending for the next loop
 	Phase         time.Time // start of the last loop; loops run every LoopWait
 	Seen          time.Time // last successful contact with etcd
-	pending       []string  // parameters that need a restart
 	Behind        int       // number of timelines it is behind
 	Lacks         int       // WAL bytes not yet received
 	OtherRecords  bool      // its WAL has other bytes than that of the other instances
@@ -180,7 +178,6 @@ func (w *world) endpoints() (all []string) {
 
 // A VIPManager is vip-manager on one host.
 type VIPManager struct {
-	version  string
 	Enabled  bool
 	On       bool
 	code     int
@@ -193,7 +190,6 @@ type VIPManager struct {
 	ip       string
 	dropped  bool   // the address was removed since startup
 	Dies     string // if list has this endpoint, it exits at startup
-	answers  time.Time
 	watches  uint64 // ID of the etcd cluster that first answered; it sees no change in another
 }
 
@@ -234,7 +230,6 @@ func (m *Machine) tickClients(now time.Time) {
 			if v.watches = cmp.Or(v.watches, id); v.watches == id {
 				m.Addrs[m.Patroni.Pg.vip] = m.Patroni.Pg.Leader == m.Name
 			}
-			v.answers = now
 		}
 	}
 }
@@ -479,13 +474,6 @@ func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 		if p.RestartAt != "" {
 			page.(map[string]any)["scheduled_restart"] = map[string]string{"schedule": p.RestartAt}
 		}
-		if len(p.pending) > 0 {
-			reasons := map[string]any{}
-			for _, name := range p.pending {
-				reasons[name] = map[string]string{"old_value": "1", "new_value": "2"}
-			}
-			page.(map[string]any)["pending_restart"], page.(map[string]any)["pending_restart_reason"] = true, reasons
-		}
 		c := m.W.clusterAt([]string{p.at})
 		seesKey := p.Pg.Races && c != nil && c.Keys[p.Pg.key("leader")] != nil
 		if (p.Pg.Leader == "" && !seesKey) || time.Since(p.Seen) > leaderTTL {
@@ -630,7 +618,7 @@ func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
 		m.Patroni.with = g.World.listener(m.Patroni.at)
 		m.Lay(config.VIPManagerPath, "root", "postgres", 0o600, VIPText(name, instance, vip, urls))
 		m.Programs[config.VIPManagerBin] = "3.0.0"
-		m.VIP = &VIPManager{version: "3.0.0", Enabled: true}
+		m.VIP = &VIPManager{Enabled: true}
 		m.StartVIP(now)
 		pg.Machines = append(pg.Machines, m)
 	}

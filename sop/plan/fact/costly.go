@@ -66,9 +66,6 @@ func ProxyMembers(s *view.Scope) { s.SamplesProxies = true }
 // Hashes is the hash of each member's data.
 func Hashes(s *view.Scope) { s.Hash = true }
 
-// Trial is a test of the etcd that the Host will run against its configuration.
-func Trial(s *view.Scope) { s.TrialStart = true }
-
 // Dependents is the clients that depend on the cluster.
 func Dependents(s *view.Scope) { s.Dependents = true }
 
