@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// HostMark stands for a host in a text that is printed once for several hosts.
-const HostMark = "\x00"
-
 // address matches a word that is HOST:PORT or a URL. Its group is the host.
 var address = regexp.MustCompile(`^["(]*(?:\w+://)?\[?([^\[\]/]+?)\]?:\d+(?:[/".,:;)]\S*)?$`)
 
@@ -19,18 +16,26 @@ func WithHost(host, text string) string {
 	return host + ": " + text
 }
 
-// MarkHost replaces a host with HostMark, wherever it is a whole word or the host of an address.
-func MarkHost(text, host string) string {
-	if host == "" {
-		return text
-	}
-	words := strings.Split(text, " ")
-	for i, word := range words {
-		if strings.TrimRight(word, ".,:;)") == host {
-			words[i] = HostMark + word[len(host):]
-		} else if at := address.FindStringSubmatchIndex(word); at != nil && word[at[2]:at[3]] == host {
-			words[i] = word[:at[2]] + HostMark + word[at[3]:]
+// SplitAtHost splits a text wherever a host is a whole word or the host of an address. strings.Join puts the
+// host back, or a list of hosts in its place.
+func SplitAtHost(text, host string) (parts []string) {
+	partBegin, wordBegin := 0, 0
+	for word := range strings.SplitSeq(text, " ") {
+		if at, isHost := hostInWord(word, host); isHost {
+			parts = append(parts, text[partBegin:wordBegin+at])
+			partBegin = wordBegin + at + len(host)
 		}
+		wordBegin += len(word) + 1
 	}
-	return strings.Join(words, " ")
+	return append(parts, text[partBegin:])
+}
+
+func hostInWord(word, host string) (offset int, isHost bool) {
+	if host == "" {
+		return 0, false
+	}
+	if at := address.FindStringSubmatchIndex(word); at != nil && word[at[2]:at[3]] == host {
+		return at[2], true
+	}
+	return 0, strings.TrimRight(word, ".,:;)") == host
 }

@@ -2,7 +2,6 @@ package advice
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -48,59 +47,40 @@ func NoteTexts(notes []Note) (texts []string) {
 	return texts
 }
 
-// nameMark stands for the quoted name that belongs to a host.
-const nameMark = "\x01"
-
-var (
-	// listableHost matches prose that is still English with a list in the place of its one host.
-	listableHost = regexp.MustCompile(`^(?:\x00:|[^\x00]* (?:on|of|from) \x00[.,:;)]*)(?: [^\x00]*)?$`)
-	quotedName   = regexp.MustCompile(`"[\w.-]+"`)
-)
-
-// sharedParts are what the notes of a hostGroup have in common.
+// sharedParts are what the notes of a hostGroup have in common, apart from their wording.
 type sharedParts struct {
 	kind                    NoteKind
 	postgresCluster, client string
-	prose                   string // with textfmt.HostMark, and perhaps nameMark
 }
 
-// A hostGroup has the notes that are the same for several hosts.
+// A hostGroup is one note with a list of subjects.
 type hostGroup struct {
 	sharedParts
+	wording      wording
 	hosts, names []string
 	commands     []string // the lines that end each note
 }
 
 func groupOfOne(n Note) *hostGroup {
-	g := &hostGroup{hosts: []string{n.Host}}
-	g.sharedParts = sharedParts{kind: n.Kind, postgresCluster: n.PostgresCluster, client: n.Client}
-
 	var commands []Command
 	n.Advice, commands = n.Advice.cutLastCommands()
 	var lines string
 	for _, c := range commands {
 		lines += "\n" + textfmt.CommandIndent + c.String()
 	}
-	g.commands = textfmt.AppendNew(nil, lines)
-
-	g.prose = n.String()
-	if !textfmt.HasCommand(g.prose) { // a list of hosts must never get into a command
-		g.prose = textfmt.MarkHost(g.prose, n.Host)
+	w, name := wordingOf(n.String(), n.Host)
+	return &hostGroup{
+		sharedParts: sharedParts{kind: n.Kind, postgresCluster: n.PostgresCluster, client: n.Client},
+		wording:     w,
+		hosts:       []string{n.Host},
+		names:       []string{name},
+		commands:    textfmt.AppendNew(nil, lines),
 	}
-	var name string
-	if n.Host != "" && listableHost.MatchString(g.prose) {
-		name = quotedName.FindString(g.prose)
-	}
-	if name != "" {
-		g.prose = strings.Replace(g.prose, name, nameMark, 1)
-	}
-	g.names = []string{name}
-	return g
 }
 
 func (g *hostGroup) belongsTo(other *hostGroup) bool {
-	namesHost := strings.Contains(g.prose, textfmt.HostMark)
-	return namesHost && g.sharedParts == other.sharedParts && !slices.Contains(other.hosts, g.hosts[0])
+	isAlike := g.sharedParts == other.sharedParts && g.wording.equals(other.wording)
+	return g.wording.namesHost() && isAlike && !slices.Contains(other.hosts, g.hosts[0])
 }
 
 func (g *hostGroup) add(other *hostGroup) {
@@ -111,21 +91,15 @@ func (g *hostGroup) add(other *hostGroup) {
 
 // text lists the names in the order of the hosts, unless all are the same.
 func (g *hostGroup) text() string {
-	if g.hosts[0] == "" {
-		return g.prose + strings.Join(g.commands, "")
-	}
 	names := g.names
 	if len(slices.Compact(slices.Clone(names))) == 1 {
 		names = names[:1]
 	}
-	prose := strings.Replace(g.prose, nameMark, strings.Join(names, ", "), 1)
-	hosts := strings.Join(g.hosts, ", ")
-	if len(g.hosts) == 1 || listableHost.MatchString(prose) {
-		prose = strings.ReplaceAll(prose, textfmt.HostMark, hosts)
-	} else {
-		prose = "for each HOST of " + hosts + ": " + strings.ReplaceAll(prose, textfmt.HostMark, "HOST")
+	hosts, commands := strings.Join(g.hosts, ", "), strings.Join(g.commands, "")
+	if len(g.hosts) == 1 || g.wording.takesList {
+		return g.wording.fill(hosts, strings.Join(names, ", ")) + commands
 	}
-	return prose + strings.Join(g.commands, "")
+	return "for each HOST of " + hosts + ": " + g.wording.fill("HOST", "") + commands
 }
 
 // Summaries has the PostgreSQL clusters of some routine notes, for each summary.

@@ -23,6 +23,7 @@ func TestNotesOfTwoHosts(t *testing.T) {
 		{`TLS fails on db1: "a" expired`, `TLS fails on db10: "b" expired`, `TLS fails on db1, db10: "a", "b" expired`},
 		{`the unit on db1 is "etcd"`, `the unit on db10 is "etcd"`, `the unit on db1, db10 is "etcd"`},
 		{"no quorum", "no quorum", "no quorum"},
+		{"\x01\x00 on db1: \"a\"", "\x01\x00 on db10: \"b\"", "\x01\x00 on db1, db10: \"a\", \"b\""},
 		{"7 watches on db1", "8 watches on db10", ""},
 		{"a file on db1 lists db10", "a file on db10 lists db1", ""},
 		{`db1 has "a"`, `db10 has "b"`, ""},

@@ -35,7 +35,7 @@ func (p Plan) Summary(v view.View, waived ...string) string {
 
 // A stageGroup is one stage, or the stages that do the same for one host after another.
 type stageGroup struct {
-	title   string // with textfmt.HostMark
+	title   []string // split at its host
 	numbers []string
 	hosts   []string // of the titles
 	changes []*changeGroup
@@ -56,11 +56,11 @@ func (c *changeGroup) isEdit() bool { return c.edit.path != "" || len(c.edit.cha
 func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGroup) {
 	edits := newEditReader(p, v)
 	for i, stage := range p.Stages {
-		title, name := markHostInTitle(stage, p.Subjects)
+		title, name := splitTitle(stage, p.Subjects)
 		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
-			title += " (" + stageSkipReason(stage, v) + ")"
+			title[len(title)-1] += " (" + stageSkipReason(stage, v) + ")"
 		}
-		at := slices.IndexFunc(groups, func(g *stageGroup) bool { return g.title == title })
+		at := slices.IndexFunc(groups, func(g *stageGroup) bool { return slices.Equal(g.title, title) })
 		if at < 0 {
 			at, groups = len(groups), append(groups, &stageGroup{title: title})
 		}
@@ -77,18 +77,18 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 	return groups
 }
 
-// markHostInTitle puts textfmt.HostMark in the place of the subject, or the host of a step, that a title names.
-func markHostInTitle(stage Stage, subjects []string) (title, name string) {
+// splitTitle splits a title at the subject, or the host of a step, that it names.
+func splitTitle(stage Stage, subjects []string) (parts []string, name string) {
 	hosts := slices.Clone(subjects)
 	for _, s := range stage.Steps {
 		hosts = append(hosts, s.Host, HostOfAct(s.Act))
 	}
 	for _, name := range hosts {
-		if marked := textfmt.MarkHost(stage.Title, name); marked != stage.Title {
-			return marked, name
+		if parts = textfmt.SplitAtHost(stage.Title, name); len(parts) > 1 {
+			return parts, name
 		}
 	}
-	return stage.Title, ""
+	return []string{stage.Title}, ""
 }
 
 // stageSkipReason says why a run would skip every step of a stage.
@@ -135,7 +135,7 @@ func (g *stageGroup) add(stage Stage, s markedStep, edit fileEdit) {
 
 // text lists the changes under the title.
 func (g *stageGroup) text() string {
-	title := strings.ReplaceAll(g.title, textfmt.HostMark, strings.Join(g.hosts, ", "))
+	title := strings.Join(g.title, strings.Join(g.hosts, ", "))
 	if len(g.numbers) > 1 {
 		title += " (in turn: stages " + strings.Join(g.numbers, ", ") + ")"
 	}

@@ -65,7 +65,7 @@ type findingKind struct {
 func (e entry) kindIn(cluster PostgresStatus) findingKind {
 	cause := strings.ReplaceAll(e.Cause, cluster.Name, "")
 	for _, h := range cluster.Hosts {
-		cause = textfmt.MarkHost(cause, h)
+		cause = strings.Join(textfmt.SplitAtHost(cause, h), "HOST")
 	}
 	return findingKind{
 		id:        e.ID,
