@@ -59,10 +59,7 @@ func (s *session) confineTo(dir string, newHosts []string) (container.Info, erro
 
 // spareHint names the hosts of a lab that the inventory does not use.
 func (s *session) spareHint(lab container.Info) string {
-	used := s.group.Clients()
-	for _, h := range s.group.Hosts {
-		used = append(used, h.Name)
-	}
+	used := slices.Concat(s.group.Clients(), s.group.HostNames())
 	spares := slices.DeleteFunc(slices.Clone(lab.Hosts), func(address string) bool {
 		return slices.ContainsFunc(used, func(name string) bool { return s.names.address(name) == address })
 	})
@@ -83,9 +80,6 @@ func confined(way observe.Way, lab container.Info) observe.Way {
 		if err := lab.Holds(name, name); err != nil {
 			return nil, err
 		}
-		if way != nil {
-			return way(ctx, address)
-		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return way.Connect(ctx, address)
 	}
 }

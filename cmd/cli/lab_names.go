@@ -44,9 +44,6 @@ func (n labNames) resolving(way observe.Way) observe.Way {
 		if err != nil {
 			return nil, err
 		}
-		if address = net.JoinHostPort(found[0], port); way != nil {
-			return way(ctx, address)
-		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return way.Connect(ctx, net.JoinHostPort(found[0], port))
 	}
 }

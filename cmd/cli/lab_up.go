@@ -190,10 +190,7 @@ func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres boo
 	if g, err = inv.Group(name); err != nil {
 		return want, err
 	}
-	hosts := slices.Concat(g.Clients(), spare, c.List("hosts"))
-	for _, h := range g.Hosts {
-		hosts = append(hosts, h.Name)
-	}
+	hosts := slices.Concat(g.Clients(), spare, c.List("hosts"), g.HostNames())
 	want.hosts = sortedSet(hosts)
 	for _, pg := range g.Postgres {
 		want.databases = append(want.databases, pg.Host)

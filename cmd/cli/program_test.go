@@ -55,8 +55,9 @@ func programFor(t *testing.T, line string) *testProgram {
 	t.Setenv(envInventory, path)
 	t.Setenv(envCluster, "")
 	t.Setenv(envCalled, "etcdrill")
-	calls, err := command.Parse(strings.Fields(line), target.All())
+	read, err := command.Read(strings.Fields(line), target.All())
 	require.NoError(t, err)
+	calls := read.Calls
 	p := &testProgram{call: calls[0]}
 	p.Program = Program{Args: strings.Fields("etcdrill " + line), Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr}
 	return p

@@ -67,8 +67,8 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 	}
 	spec := rehearse.RehearseSpec{
 		Source: s.inv, Group: s.site.Group, Args: command.Line(s.Args[1:], target.All()), Faults: faults,
-		Executable: lab.Executable, Root: lab.Root, Out: lab.Out, Seed: lab.Seed, Report: lab.Report,
-		Lab: lab.Lab, Machines: lab.Machines, Snapshot: snapshot, Revision: v.Revision(),
+		LabSpec:  lab,
+		Snapshot: snapshot, Revision: v.Revision(),
 		Prefix: s.prefix(), Verbose: s.call.Bool("verbose"),
 	}
 	restore, isRestore := p.(procedure.Restore)

@@ -34,7 +34,7 @@ const envLab = "ETCDRILL_LAB"
 func labKind(c command.Call) string { return cmp.Or(c.Text("lab"), c.Text("kind"), os.Getenv(envLab)) }
 
 // drillSpec is what every run in a lab needs: the program, the directories and a seed.
-func (p Program) drillSpec(c command.Call) (spec rehearse.DrillSpec, err error) {
+func (p Program) drillSpec(c command.Call) (spec rehearse.LabSpec, err error) {
 	spec.Report, spec.Seed = p.Stderr, rand.Int64() // 63 bits, so that -seed takes it
 	if c.Has("seed") {
 		spec.Seed = int64(c.Int("seed"))

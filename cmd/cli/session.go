@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
@@ -106,7 +107,7 @@ func (s *session) useInventory(inv *inventory.Inventory, name string) (err error
 	s.site = &observe.Site{
 		Inventory: inv.Path, Loaded: inv, Progress: s.progress(), Group: name, Edit: "edit",
 		State: state, PKI: pki.Dir(keys),
-		Resolve: net.DefaultResolver.LookupHost, Ask: observe.AskVersion, Etcdutl: etcdutl.Run, Free: engine.FreeBytes,
+		Resolve: net.DefaultResolver.LookupHost, Ask: observe.AskVersion, Etcdutl: etcdutl.Run, Free: localfile.FreeBytes,
 		Now: time.Now, Random: rand.Reader, Deadlines: plan.LongerDeadlines(s.group.TimeoutFactor), Self: engine.Self(),
 		Meter: observe.NewMeter(time.Now), Throwaway: throwaway.Restore,
 	}

@@ -66,3 +66,26 @@ func AppendNew(list []string, items ...string) []string {
 func SameItems(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
+
+// Without returns the items of a list that are not among the others.
+func Without(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(others, item) })
+}
+
+// Items splits a list at its commas, and drops blanks and empty items.
+func Items(list string) (items []string) {
+	for item := range strings.SplitSeq(list, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+// Strings returns the text of each item.
+func Strings[T fmt.Stringer](items []T) (texts []string) {
+	for _, item := range items {
+		texts = append(texts, item.String())
+	}
+	return texts
+}

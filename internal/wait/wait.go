@@ -38,3 +38,16 @@ func WithTimeout[T any](ctx context.Context, d time.Duration, call func(context.
 	defer stop()
 	return call(ctx)
 }
+
+// SleepUnless waits for d. It returns false if ctx is done or stop is closed first.
+func SleepUnless(ctx context.Context, stop <-chan struct{}, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+	case <-stop:
+	}
+	return false
+}

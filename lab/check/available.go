@@ -67,10 +67,10 @@ func Available() Checker {
 	return Checker{Name: "available", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.Acked() == 0 {
-			return undecided("no write was acknowledged")
+			return Undecidedf("no write was acknowledged")
 		}
 		if !e.budgeted() {
-			return undecided("no run has an availability budget")
+			return Undecidedf("no run has an availability budget")
 		}
 		var found faults
 		var unsure error
@@ -95,7 +95,7 @@ func Available() Checker {
 			if h.End() < healed+f.RecoverWithin {
 				first := firstWriteAfter(h, healed)
 				if first < 0 {
-					unsure = undecided("the load ended only %s after fault %s was removed", h.End()-healed, f.Name)
+					unsure = Undecidedf("the load ended only %s after fault %s was removed", h.End()-healed, f.Name)
 				}
 				continue
 			}
@@ -108,13 +108,13 @@ func Available() Checker {
 			}
 			missed := fmt.Errorf("fault %s was removed at %s, and no write was acknowledged within %s", f.Name, healed.Round(time.Millisecond), f.RecoverWithin)
 			if excuse := e.Stalls.ExcusePause(f.Healed, first-healed, f.RecoverWithin); excuse != nil {
-				unsure = undecided("%w, but %w", missed, excuse)
+				unsure = Undecidedf("%w, but %w", missed, excuse)
 			} else {
 				found.add("%w", missed)
 			}
 		}
 		if err := found.err(); err != nil {
-			return violation("%w", err)
+			return Violationf("%w", err)
 		}
 		return unsure
 	}}
@@ -135,7 +135,7 @@ func (o *Operator) within(h *workload.History, stalls Stalls, found *faults) (un
 	from, to := h.Offset(o.Began), h.Offset(o.Ended)
 	quietFrom, quietTo := h.Offset(o.Budget.QuietFrom), h.Offset(o.Budget.QuietTo)
 	if from < 0 || to > h.End()+time.Second || to <= from {
-		return undecided("the load did not run for the whole of %s", o.Name)
+		return Undecidedf("the load did not run for the whole of %s", o.Name)
 	}
 	for _, m := range []struct {
 		what   string
@@ -153,7 +153,7 @@ func (o *Operator) within(h *workload.History, stalls Stalls, found *faults) (un
 			continue
 		}
 		if quiet.Acked == 0 {
-			return undecided("no request was acknowledged in the baseline period before %s", o.Name)
+			return Undecidedf("no request was acknowledged in the baseline period before %s", o.Name)
 		}
 		limit := m.budget + quiet.Longest
 		if during.Longest <= limit {
@@ -163,7 +163,7 @@ func (o *Operator) within(h *workload.History, stalls Stalls, found *faults) (un
 			o.Name, m.what, during.Longest.Round(time.Millisecond), during.At.Round(time.Millisecond), quiet.Longest.Round(time.Millisecond),
 			m.budget, o.stepAt(h.Base.Add(during.At)))
 		if excuse := stalls.ExcusePauses(o.Began, o.Ended, limit, longestPause(h, m.gap)); excuse != nil {
-			unsure = undecided("%w, but %w", missed, excuse)
+			unsure = Undecidedf("%w, but %w", missed, excuse)
 		} else {
 			found.add("%w", missed)
 		}

@@ -235,10 +235,12 @@ func (e Evidence) answered() error {
 	return nil
 }
 
-func violation(format string, a ...any) error {
+// Violationf returns an error that wraps ErrViolation.
+func Violationf(format string, a ...any) error {
 	return fmt.Errorf("%w: %w", ErrViolation, fmt.Errorf(format, a...))
 }
 
-func undecided(format string, a ...any) error {
+// Undecidedf returns an error that wraps ErrUnknown.
+func Undecidedf(format string, a ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, fmt.Errorf(format, a...))
 }

@@ -218,13 +218,10 @@ func logOf(ctx context.Context, members []*asked, h *workload.History) (*Log, st
 	return nil, why
 }
 
-// endKey is the first key after those with a prefix.
-func endKey(prefix string) string { return clientv3.GetPrefixRangeEnd(prefix) }
-
 func (m *asked) markEnd(ctx context.Context, prefix string) error {
 	ctx, stop := context.WithTimeout(ctx, m.timeout)
 	defer stop()
-	r, err := m.etcd.Put(ctx, endKey(prefix), "")
+	r, err := m.etcd.Put(ctx, clientv3.GetPrefixRangeEnd(prefix), "")
 	if err == nil {
 		m.endRevision = r.Header.Revision
 	}
@@ -301,7 +298,7 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 	defer silence.Stop()
 	keys := clientv3.WithPrefix()
 	if m.endRevision > 0 {
-		keys = clientv3.WithRange(endKey(prefix) + "\x00")
+		keys = clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix) + "\x00")
 	}
 	responses := m.etcd.Watch(ctx, prefix, keys, clientv3.WithRev(p.from), clientv3.WithCreatedNotify())
 	asking := time.NewTicker(settleEvery)
@@ -335,7 +332,7 @@ func (m *asked) part(ctx context.Context, prefix string, number int, p *part) er
 				if x.Kv.ModRevision > p.to || x.Kv.ModRevision == m.endRevision { // in a later part, or past the end of the log
 					return nil
 				}
-				if string(x.Kv.Key) == endKey(prefix) { // from an earlier call
+				if string(x.Kv.Key) == clientv3.GetPrefixRangeEnd(prefix) { // from an earlier call
 					continue
 				}
 				p.events = append(p.events, workload.Event{Key: string(x.Kv.Key), Deleted: x.Type == clientv3.EventTypeDelete,

@@ -19,14 +19,14 @@ func HashesAgree() Checker {
 		for _, v := range e.Views {
 			switch {
 			case v.HashErr != "":
-				unsure = append(unsure, undecided("member at %s: %s", v.Endpoint, v.HashErr))
+				unsure = append(unsure, Undecidedf("member at %s: %s", v.Endpoint, v.HashErr))
 			case v.HashRevision == 0:
-				unsure = append(unsure, undecided("the hash of the member at %s was not requested", v.Endpoint))
+				unsure = append(unsure, Undecidedf("the hash of the member at %s was not requested", v.Endpoint))
 			case v.HashRevision != first.HashRevision || v.CompactRevision != first.CompactRevision:
-				unsure = append(unsure, undecided("hashes cover revisions %d to %d at %s and %d to %d at %s",
+				unsure = append(unsure, Undecidedf("hashes cover revisions %d to %d at %s and %d to %d at %s",
 					first.CompactRevision, first.HashRevision, first.Endpoint, v.CompactRevision, v.HashRevision, v.Endpoint))
 			case v.Hash != first.Hash:
-				unlike = append(unlike, violation("at revision %d the hash is %08x at %s and %08x at %s",
+				unlike = append(unlike, Violationf("at revision %d the hash is %08x at %s and %08x at %s",
 					v.HashRevision, first.Hash, first.Endpoint, v.Hash, v.Endpoint))
 			}
 		}
@@ -45,7 +45,7 @@ func MembershipAgrees() Checker {
 	return Checker{Name: "membership-agrees", Check: func(_ context.Context, e Evidence) error {
 		// Report clear violations even if a member did not answer.
 		var wrong []error
-		bad := func(format string, a ...any) { wrong = append(wrong, violation(format, a...)) }
+		bad := func(format string, a ...any) { wrong = append(wrong, Violationf(format, a...)) }
 		var heard []View
 		for _, v := range e.Views {
 			if v.Err == "" {
@@ -92,11 +92,11 @@ func MembershipAgrees() Checker {
 			return nil
 		}
 		if !known {
-			return undecided("the expected members were not specified")
+			return Undecidedf("the expected members were not specified")
 		}
 		for _, m := range e.Views[0].Members {
 			if !slices.ContainsFunc(e.Views, func(v View) bool { return v.MemberID == m.ID }) {
-				return undecided("member %s was not queried", m)
+				return Undecidedf("member %s was not queried", m)
 			}
 		}
 		return nil

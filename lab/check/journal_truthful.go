@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/url"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // JournalTruthful checks that each action was recorded before it was made, and that the
@@ -52,7 +54,7 @@ func (e Evidence) checkFinalMembership() error {
 	}
 	implied := e.impliedMembership()
 	if implied.unknown {
-		return undecided("the run that created or destroyed the cluster was interrupted or failed, " +
+		return Undecidedf("the run that created or destroyed the cluster was interrupted or failed, " +
 			"so the membership is unknown")
 	}
 	if err := e.answered(); err != nil {
@@ -62,7 +64,7 @@ func (e Evidence) checkFinalMembership() error {
 	var found faults
 	for _, v := range e.Views {
 		listed := e.listedMembership(v).withoutHosts(implied.unconfirmed)
-		if !sameHosts(listed.voters, implied.voters) || !sameHosts(listed.learners, implied.learners) {
+		if !textfmt.SameItems(listed.voters, implied.voters) || !textfmt.SameItems(listed.learners, implied.learners) {
 			found.add("the journals imply voters %v and learners %v, but %s lists %v and %v",
 				implied.voters, implied.learners, v.Endpoint, listed.voters, listed.learners)
 		}
@@ -92,10 +94,6 @@ func (e Evidence) listedMembership(v View) (listed membership) {
 		}
 	}
 	return listed
-}
-
-func sameHosts(a, b []string) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 func (e Evidence) hostOf(peerURL string) string {

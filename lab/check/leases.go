@@ -19,22 +19,22 @@ func Leases() Checker {
 	return Checker{Name: "leases", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.LeaseClients == 0 {
-			return undecided("the load had no lease clients")
+			return Undecidedf("the load had no lease clients")
 		}
 		t := e.timeline()
 		leases := t.leases()
 		if len(leases) == 0 {
-			return undecided("no lease was granted")
+			return Undecidedf("no lease was granted")
 		}
 		var found faults
 		t.checkGranted(&found)
 		t.checkEarly(leases, &found)
 		t.checkRevoked(leases, &found)
 		if err := found.err(); err != nil {
-			return violation("%w", err)
+			return Violationf("%w", err)
 		}
 		if err := t.strange.err(); err != nil {
-			return undecided("the history is incomplete: %w", err)
+			return Undecidedf("the history is incomplete: %w", err)
 		}
 		return nil
 	}}

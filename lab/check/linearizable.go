@@ -15,7 +15,7 @@ func Linearizable() Checker {
 	return Checker{Name: "linearizable", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.Acked() == 0 {
-			return undecided("no write was acknowledged")
+			return Undecidedf("no write was acknowledged")
 		}
 		t := e.timeline()
 		var found, vague faults
@@ -23,13 +23,13 @@ func Linearizable() Checker {
 		t.checkTime(&found)
 		t.checkFound(&found, &vague)
 		if err := found.err(); err != nil {
-			return violation("%w", err)
+			return Violationf("%w", err)
 		}
 		if err := t.strange.err(); err != nil {
-			return undecided("the history is incomplete: %w", err)
+			return Undecidedf("the history is incomplete: %w", err)
 		}
 		if err := vague.err(); err != nil {
-			return undecided("the event log is needed to decide: %w", err)
+			return Undecidedf("the event log is needed to decide: %w", err)
 		}
 		return nil
 	}}

@@ -56,7 +56,7 @@ func NoAckedWriteLost() Checker {
 func Lost(e Evidence) ([]workload.Op, error) {
 	h := e.History
 	if h == nil || h.Acked() == 0 {
-		return nil, undecided("no write was acknowledged")
+		return nil, Undecidedf("no write was acknowledged")
 	}
 	t, end := e.timeline(), h.End()
 	lost := map[int32]bool{}
@@ -111,19 +111,19 @@ func Lost(e Evidence) ([]workload.Op, error) {
 		}
 	}
 	if err := t.faults.err(); err != nil {
-		return ops, violation("%w", err)
+		return ops, Violationf("%w", err)
 	}
 	if err := e.answered(); err != nil {
 		return ops, err
 	}
 	if !slices.ContainsFunc(e.Views, func(v View) bool { return !v.IsLearner }) {
-		return ops, undecided("no voter was queried")
+		return ops, Undecidedf("no voter was queried")
 	}
 	if err := t.strange.err(); err != nil {
-		return ops, undecided("the history is incomplete: %w", err)
+		return ops, Undecidedf("the history is incomplete: %w", err)
 	}
 	if err := vague.err(); err != nil {
-		return ops, undecided("the event log is needed to decide: %w", err)
+		return ops, Undecidedf("the event log is needed to decide: %w", err)
 	}
 	return ops, nil
 }

@@ -37,7 +37,7 @@ func Resumed() Checker {
 			return err
 		}
 		if err := inconclusive.err(); err != nil {
-			return undecided("%w", err)
+			return Undecidedf("%w", err)
 		}
 		return nil
 	}}

@@ -34,7 +34,7 @@ func SecondOpinion() Checker {
 	return Checker{Name: "second-opinion", Check: func(ctx context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.Acked() == 0 {
-			return undecided("no write was acknowledged")
+			return Undecidedf("no write was acknowledged")
 		}
 		t := e.timeline()
 		windows := t.windows(h)
@@ -44,7 +44,7 @@ func SecondOpinion() Checker {
 		var unsure error
 		for i := 0; i < len(windows); i += stride {
 			if err := ctx.Err(); err != nil {
-				return undecided("%w", err)
+				return Undecidedf("%w", err)
 			}
 			w := windows[i]
 			switch porcupine.CheckOperationsTimeout(model, w.calls, windowPatience) {
@@ -52,11 +52,11 @@ func SecondOpinion() Checker {
 				found.add("the history of %s is not linearizable: no valid order exists for %d operations from %s to %s",
 					w.key, len(w.calls), w.from.Round(time.Microsecond), w.to.Round(time.Microsecond))
 			case porcupine.Unknown:
-				unsure = undecided("%d operations on %s, starting at %s: porcupine did not finish within %s", len(w.calls), w.key, w.from, windowPatience)
+				unsure = Undecidedf("%d operations on %s, starting at %s: porcupine did not finish within %s", len(w.calls), w.key, w.from, windowPatience)
 			}
 		}
 		if err := found.err(); err != nil {
-			return violation("%w", err)
+			return Violationf("%w", err)
 		}
 		return unsure
 	}}

@@ -66,7 +66,7 @@ func (f *faults) and(o faults) {
 // asViolation returns the errors as one violation, or nil if there are none.
 func (f *faults) asViolation() error {
 	if err := f.err(); err != nil {
-		return violation("%w", err)
+		return Violationf("%w", err)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func Watches() Checker {
 	return Checker{Name: "watches", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
 		if h == nil || h.Watchers == 0 {
-			return undecided("the load had no watchers")
+			return Undecidedf("the load had no watchers")
 		}
 		streams := streamsOf(h)
 		var found faults
@@ -40,14 +40,14 @@ func Watches() Checker {
 			}
 		}
 		if err := found.err(); err != nil {
-			return violation("%w", err)
+			return Violationf("%w", err)
 		}
 		if unsure != nil {
 			return unsure
 		}
 		for _, s := range streams {
 			if s.received == 0 {
-				return undecided("watcher %d received no events", s.watcher)
+				return Undecidedf("watcher %d received no events", s.watcher)
 			}
 		}
 		return nil
@@ -240,7 +240,7 @@ func (s *stream) checkEnd(e Evidence, found *faults) error {
 		if stalled := e.Stalls.inHistory(h, first.Return, h.End()); stalled >= time.Second {
 			starved = fmt.Sprintf("; the lab was starved of CPU for %s", stalled.Round(time.Millisecond))
 		}
-		return undecided("watcher %d received events up to revision %d, and after %s was acknowledged it was connected to a live member for only %s%s",
+		return Undecidedf("watcher %d received events up to revision %d, and after %s was acknowledged it was connected to a live member for only %s%s",
 			s.watcher, s.received, first, watched, starved)
 	}
 	found.add("watcher %d is stuck at revision %d, although it was connected to a live member for %s after this was acknowledged: %s", s.watcher, s.received, watched, first)

@@ -52,8 +52,8 @@ func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machi
 	for i := 0; i+1 < len(root.Content); i += 2 {
 		t.group(root.Content[i+1])
 	}
-	all := child(root, "all", true)
-	vars := child(all, "vars", true)
+	all := child(root, "all")
+	vars := child(all, "vars")
 	set := func(name, value string) {
 		vars.Content = append(vars.Content, scalar(name), scalar(value))
 	}
@@ -134,13 +134,13 @@ type translator struct {
 
 // group translates a group and its descendants.
 func (t *translator) group(n *yaml.Node) {
-	n = resolved(n)
+	n = inventory.ResolveAlias(n)
 	if n == nil || n.Kind != yaml.MappingNode || t.seen[n] {
 		return
 	}
 	t.seen[n] = true
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		value := resolved(n.Content[i+1])
+		value := inventory.ResolveAlias(n.Content[i+1])
 		switch n.Content[i].Value {
 		case "<<":
 			t.merged(value, t.group)
@@ -168,10 +168,10 @@ func (t *translator) hosts(n *yaml.Node) {
 		key, value := n.Content[i], n.Content[i+1]
 		switch {
 		case key.Value == "<<":
-			t.merged(resolved(value), t.hosts)
+			t.merged(inventory.ResolveAlias(value), t.hosts)
 		case t.machineOf(key.Value) != "":
 			own := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
-			if vars := resolved(value); vars != nil && vars.Kind == yaml.MappingNode {
+			if vars := inventory.ResolveAlias(value); vars != nil && vars.Kind == yaml.MappingNode {
 				t.vars(vars)
 				own.Content = slices.Clone(vars.Content)
 			}
@@ -181,7 +181,7 @@ func (t *translator) hosts(n *yaml.Node) {
 			t.left = append(t.left, key.Value)
 			continue
 		default:
-			t.vars(resolved(value))
+			t.vars(inventory.ResolveAlias(value))
 		}
 		kept = append(kept, key, value)
 	}
@@ -201,7 +201,7 @@ func (t *translator) vars(n *yaml.Node) {
 			continue
 		}
 		if key.Value == "<<" {
-			t.merged(resolved(value), t.vars)
+			t.merged(inventory.ResolveAlias(value), t.vars)
 		}
 		kept = append(kept, key, value)
 	}
@@ -215,31 +215,20 @@ func (t *translator) merged(n *yaml.Node, through func(*yaml.Node)) {
 	}
 	if n.Kind == yaml.SequenceNode {
 		for _, c := range n.Content {
-			through(resolved(c))
+			through(inventory.ResolveAlias(c))
 		}
 		return
 	}
 	through(n)
 }
 
-// resolved follows aliases. It returns nil if they do not resolve.
-func resolved(n *yaml.Node) *yaml.Node {
-	for range 64 {
-		if n == nil || n.Kind != yaml.AliasNode {
-			return n
-		}
-		n = n.Alias
-	}
-	return nil
-}
-
 // child returns the mapping under a key, and creates it if it is missing or empty.
-func child(n *yaml.Node, name string, first bool) *yaml.Node {
+func child(n *yaml.Node, name string) *yaml.Node {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value != name {
 			continue
 		}
-		v := resolved(n.Content[i+1])
+		v := inventory.ResolveAlias(n.Content[i+1])
 		if v == nil || v.Kind != yaml.MappingNode {
 			v = &yaml.Node{Kind: yaml.MappingNode}
 			n.Content[i+1] = v
@@ -248,12 +237,7 @@ func child(n *yaml.Node, name string, first bool) *yaml.Node {
 		return v
 	}
 	v := &yaml.Node{Kind: yaml.MappingNode}
-	pair := []*yaml.Node{scalar(name), v}
-	if first {
-		n.Content = append(pair, n.Content...)
-	} else {
-		n.Content = append(n.Content, pair...)
-	}
+	n.Content = slices.Insert(n.Content, 0, scalar(name), v)
 	return v
 }
 

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ import (
 type MachineSpec struct {
 	Host string     // name in the inventory, an IPv4 address
 	Role image.Role // default image.Machine
-	Etcd string     // version to install; default Spec.Etcd
+	Etcd string     // version to install; default image.DefaultEtcd
 	// Disk, if not zero, makes /data a separate file system of that many bytes, which Fill can
 	// fill. It is held in memory, so a reboot empties it. If Disk is zero, /data is a volume
 	// on the engine's disk.
@@ -44,7 +45,6 @@ type Spec struct {
 	Name  string // a plain file name; default is the first free of container1, container2, ...
 
 	Machines  []MachineSpec
-	Etcd      string // version; default image.DefaultEtcd
 	Inventory []byte // source of the lab's own inventory
 
 	Keep     bool      // keep the lab after its creator exits; otherwise Heal then removes it
@@ -118,14 +118,8 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	var hosts []string
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		if m.Role == "" {
-			m.Role = image.Machine
-		}
-		for _, version := range []string{s.Etcd, image.DefaultEtcd} {
-			if m.Etcd == "" {
-				m.Etcd = version
-			}
-		}
+		m.Role = cmp.Or(m.Role, image.Machine)
+		m.Etcd = cmp.Or(m.Etcd, image.DefaultEtcd)
 		hosts = append(hosts, m.Host)
 	}
 	from, err := networksOf(hosts)

@@ -58,7 +58,7 @@ func TestMachines(t *testing.T) {
 	t.Parallel()
 	l := up(t, container.Spec{Machines: []container.MachineSpec{
 		{Host: "10.10.10.10"}, {Host: "10.10.10.11", Etcd: "3.6.18"}, {Host: "10.10.10.13", Disk: 64 << 20},
-	}, Etcd: image.DefaultEtcd})
+	}})
 	i := l.Info()
 	host := i.Host("10.10.10.10")
 	m := machine(t, l, host)

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -155,14 +153,6 @@ func (auth) Band() Band          { return Trust }
 func (auth) Roles() []Role       { return []Role{Voters} }
 func (auth) Probe(*Ground) error { return nil }
 
-// authenticated is the part of the client that enabling authentication needs.
-type authenticated interface {
-	UserAdd(ctx context.Context, name, password string) (*clientv3.AuthUserAddResponse, error)
-	RoleAdd(ctx context.Context, name string) (*clientv3.AuthRoleAddResponse, error)
-	UserGrantRole(ctx context.Context, user, role string) (*clientv3.AuthUserGrantRoleResponse, error)
-	AuthEnable(ctx context.Context) (*clientv3.AuthEnableResponse, error)
-}
-
 func (auth) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	voters, err := g.Cast.Hosts(ctx, g, Voters)
 	if err != nil {
@@ -175,33 +165,23 @@ func (auth) Plan(ctx context.Context, g *Ground) (Harm, error) {
 				return err
 			}
 			defer c.Close()
-			a, ok := c.(authenticated)
-			if !ok {
-				return errors.New("this client cannot enable authentication")
-			}
-			if _, err := a.UserAdd(ctx, rootUser, rootPassword); err != nil {
+			if _, err := c.UserAdd(ctx, rootUser, rootPassword); err != nil {
 				return err
 			}
-			if _, err := a.UserGrantRole(ctx, "root", "root"); err != nil {
-				if _, err := a.RoleAdd(ctx, "root"); err != nil {
+			if _, err := c.UserGrantRole(ctx, "root", "root"); err != nil {
+				if _, err := c.RoleAdd(ctx, "root"); err != nil {
 					return err
 				}
-				if _, err := a.UserGrantRole(ctx, "root", "root"); err != nil {
+				if _, err := c.UserGrantRole(ctx, "root", "root"); err != nil {
 					return err
 				}
 			}
-			_, err = a.AuthEnable(ctx)
+			_, err = c.AuthEnable(ctx)
 			return err
 		},
 		Undo: func(ctx context.Context) error {
 			return g.Cast.As(ctx, voters[0], rootUser, rootPassword, func(ctx context.Context, c workload.Etcd) error {
-				a, ok := c.(interface {
-					AuthDisable(ctx context.Context) (*clientv3.AuthDisableResponse, error)
-				})
-				if !ok {
-					return errors.New("this client cannot disable authentication")
-				}
-				_, err := a.AuthDisable(ctx)
+				_, err := c.AuthDisable(ctx)
 				return err
 			})
 		}}, nil

@@ -2,11 +2,8 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
@@ -30,11 +27,6 @@ func (m movePeer) Roles() []Role       { return []Role{m.who} }
 func (m movePeer) Probe(*Ground) error { return m.who.Check() }
 func (m movePeer) Source() string      { return fmt.Sprintf("fault.MovePeer(%s)", m.who.source()) }
 
-// updater is the part of the client that MovePeer needs.
-type updater interface {
-	MemberUpdate(ctx context.Context, id uint64, peerURLs []string) (*clientv3.MemberUpdateResponse, error)
-}
-
 func (m movePeer) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	hosts, err := g.Cast.Hosts(ctx, g, m.who)
 	if err != nil {
@@ -46,17 +38,13 @@ func (m movePeer) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		ctx, stop := context.WithTimeout(ctx, patience)
 		defer stop()
 		return onMember(ctx, g, hosts[0], func(c workload.Etcd) error {
-			u, ok := c.(updater)
-			if !ok {
-				return errors.New("this client cannot update members")
-			}
 			r, err := c.MemberList(ctx)
 			if err != nil {
 				return err
 			}
 			for _, listed := range r.Members {
 				if listed.ID == r.Header.MemberId {
-					_, err = u.MemberUpdate(ctx, listed.ID, change(listed.PeerURLs))
+					_, err = c.MemberUpdate(ctx, listed.ID, change(listed.PeerURLs))
 				}
 			}
 			return err
@@ -98,13 +86,7 @@ func (changedPassword) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	change := func(was, is string) func(ctx context.Context) error {
 		return func(ctx context.Context) error {
 			return g.Cast.As(ctx, voters[0], rootUser, was, func(ctx context.Context, c workload.Etcd) error {
-				u, ok := c.(interface {
-					UserChangePassword(ctx context.Context, user, password string) (*clientv3.AuthUserChangePasswordResponse, error)
-				})
-				if !ok {
-					return errors.New("this client cannot change passwords")
-				}
-				_, err := u.UserChangePassword(ctx, rootUser, is)
+				_, err := c.UserChangePassword(ctx, rootUser, is)
 				return err
 			})
 		}
@@ -126,34 +108,22 @@ func (demoted) Roles() []Role       { return []Role{Voters} }
 func (demoted) Probe(*Ground) error { return nil }
 func (d demoted) Source() string    { return fmt.Sprintf("fault.Demote(%q)", d.user) }
 
-// promoter is the part of the client that Demote needs.
-type promoter interface {
-	UserGrantRole(ctx context.Context, user, role string) (*clientv3.AuthUserGrantRoleResponse, error)
-	UserRevokeRole(ctx context.Context, user, role string) (*clientv3.AuthUserRevokeRoleResponse, error)
-}
-
 func (d demoted) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	voters, err := g.Cast.Hosts(ctx, g, Voters)
 	if err != nil {
 		return Harm{}, err
 	}
-	asRoot := func(change func(ctx context.Context, p promoter) error) func(ctx context.Context) error {
+	asRoot := func(change func(ctx context.Context, p workload.Etcd) error) func(ctx context.Context) error {
 		return func(ctx context.Context) error {
-			return g.Cast.As(ctx, voters[0], rootUser, rootPassword, func(ctx context.Context, c workload.Etcd) error {
-				p, ok := c.(promoter)
-				if !ok {
-					return errors.New("this client cannot change roles")
-				}
-				return change(ctx, p)
-			})
+			return g.Cast.As(ctx, voters[0], rootUser, rootPassword, change)
 		}
 	}
 	return Harm{Hosts: voters,
-		Do: asRoot(func(ctx context.Context, p promoter) error {
+		Do: asRoot(func(ctx context.Context, p workload.Etcd) error {
 			_, err := p.UserRevokeRole(ctx, d.user, rootRole)
 			return err
 		}),
-		Undo: asRoot(func(ctx context.Context, p promoter) error {
+		Undo: asRoot(func(ctx context.Context, p workload.Etcd) error {
 			_, err := p.UserGrantRole(ctx, d.user, rootRole)
 			return err
 		})}, nil

@@ -12,7 +12,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
 	"github.com/etcdrill/etcdrill/internal/etcdunit"
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -110,15 +109,11 @@ func spoil(backend string) error {
 
 // raiseCorrupt raises the CORRUPT alarm for the member at endpoint.
 func raiseCorrupt(ctx context.Context, m workload.Etcd, endpoint string) error {
-	c, ok := m.(interface{ ActiveConnection() *grpc.ClientConn })
-	if !ok {
-		return errors.New("this client cannot raise an alarm")
-	}
 	s, err := m.Status(ctx, endpoint)
 	if err != nil {
 		return err
 	}
-	_, err = pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx,
+	_, err = pb.NewMaintenanceClient(m.ActiveConnection()).Alarm(ctx,
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: s.Header.MemberId, Alarm: pb.AlarmType_CORRUPT})
 	return err
 }

@@ -262,30 +262,20 @@ func (t *damageTarget) forceNewCluster(ctx context.Context) error {
 	return write(string(f.Content))
 }
 
-// A membershipClient is the part of the client that changes members.
-type membershipClient interface {
-	MemberAdd(ctx context.Context, peerURLs []string) (*clientv3.MemberAddResponse, error)
-	MemberRemove(ctx context.Context, id uint64) (*clientv3.MemberRemoveResponse, error)
-}
-
 // changeMembers calls change on the leader until it succeeds, because etcd refuses a change soon
 // after members have connected.
-func (t *damageTarget) changeMembers(ctx context.Context, change func(context.Context, membershipClient, *clientv3.MemberListResponse) error) error {
+func (t *damageTarget) changeMembers(ctx context.Context, change func(context.Context, workload.Etcd, *clientv3.MemberListResponse) error) error {
 	ctx, stop := context.WithTimeout(ctx, 7*time.Second)
 	defer stop()
 	leader, err := t.Cast.Hosts(ctx, t.Ground, Leader)
 	if err == nil {
 		err = onMember(ctx, t.Ground, leader[0], func(c workload.Etcd) error {
-			changer, ok := c.(membershipClient)
-			if !ok {
-				return errors.New("this client cannot change members")
-			}
 			return wait.Poll(ctx, 100*time.Millisecond, func() error {
 				list, err := c.MemberList(ctx)
 				if err != nil {
 					return err
 				}
-				return change(ctx, changer, list)
+				return change(ctx, c, list)
 			})
 		})
 	}
@@ -294,7 +284,7 @@ func (t *damageTarget) changeMembers(ctx context.Context, change func(context.Co
 }
 
 func (t *damageTarget) removeMember(ctx context.Context) error {
-	return t.changeMembers(ctx, func(ctx context.Context, c membershipClient, list *clientv3.MemberListResponse) error {
+	return t.changeMembers(ctx, func(ctx context.Context, c workload.Etcd, list *clientv3.MemberListResponse) error {
 		for _, m := range list.Members {
 			if name, _ := t.hostOf(m.PeerURLs[0]); name == t.name {
 				_, err := c.MemberRemove(ctx, m.ID)
@@ -306,7 +296,7 @@ func (t *damageTarget) removeMember(ctx context.Context) error {
 }
 
 func (t *damageTarget) addVoter(ctx context.Context) error {
-	return t.changeMembers(ctx, func(ctx context.Context, c membershipClient, list *clientv3.MemberListResponse) error {
+	return t.changeMembers(ctx, func(ctx context.Context, c workload.Etcd, list *clientv3.MemberListResponse) error {
 		peer, err := url.Parse(list.Members[0].PeerURLs[0])
 		if err == nil {
 			peer.Host = net.JoinHostPort(t.name, peer.Port())

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/internal/localfile"
 )
 
 // A DataFile is a member's WAL or its backend database.
@@ -66,7 +68,7 @@ func (d damage) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		if at, err = d.pick(member); err != nil {
 			return err
 		}
-		if before, err = sumOf(at); err != nil {
+		if before, err = localfile.SHA256(at); err != nil {
 			return err
 		}
 		if err := keep(at, filepath.Join(g.Images, "damaged", name, filepath.Base(at))); err != nil {
@@ -75,7 +77,7 @@ func (d damage) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		return d.apply(at)
 	}
 	h.Bit = func(context.Context) error {
-		after, err := sumOf(at)
+		after, err := localfile.SHA256(at)
 		if err == nil && after == before {
 			err = errors.New("the file did not change")
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"syscall"
 	"time"
@@ -192,7 +193,7 @@ type Disks interface {
 
 // Dialer is a lab that can open connections from inside a host.
 type Dialer interface {
-	DialContext(at string) DialFunc
+	DialContext(at string) func(ctx context.Context, address string) (net.Conn, error)
 }
 
 func (g *Ground) here(text string) string {

@@ -622,7 +622,7 @@ type pointy struct {
 	members http.Handler
 }
 
-func (p pointy) DialContext(string) DialFunc {
+func (p pointy) DialContext(string) func(ctx context.Context, address string) (net.Conn, error) {
 	return func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go func() { _ = http.Serve(&one{conn: far}, p.members) }()

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
@@ -171,12 +169,6 @@ func moveLeader(ctx context.Context, g *Ground, from, to string) error {
 		return err
 	}
 	defer c.Close()
-	mover, ok := c.(interface {
-		MoveLeader(ctx context.Context, to uint64) (*clientv3.MoveLeaderResponse, error)
-	})
-	if !ok {
-		return errors.New("this client cannot move the leadership")
-	}
-	_, err = mover.MoveLeader(ctx, st.Header.MemberId)
+	_, err = c.MoveLeader(ctx, st.Header.MemberId)
 	return err
 }

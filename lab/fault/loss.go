@@ -206,12 +206,7 @@ func onEach(ctx context.Context, g *Ground, who Role, do func(ctx context.Contex
 // throughVoter returns a Harm that calls do once with a client of one voter.
 func throughVoter(ctx context.Context, g *Ground, within time.Duration, do func(ctx context.Context, c workload.Etcd) error) (Harm, error) {
 	return onAll(ctx, g, Voters, within, func(ctx context.Context, voters []string) error {
-		c, err := g.Cast.Etcd(ctx, voters[0])
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return do(ctx, c)
+		return onMember(ctx, g, voters[0], func(c workload.Etcd) error { return do(ctx, c) })
 	})
 }
 

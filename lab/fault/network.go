@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,9 +11,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 )
-
-// DialFunc opens a connection to "address:port".
-type DialFunc = func(ctx context.Context, address string) (net.Conn, error)
 
 // Cut drops all packets between two roles, in both directions.
 func Cut(from, to Role) Fault {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/etcdunit"
 	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -85,14 +86,6 @@ func (emptyQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onAll(ctx, g, Voters, time.Minute, func(ctx context.Context, voters []string) error { return makeRoom(ctx, g, voters) })
 }
 
-// administered is the part of the client that reclaiming space needs.
-type administered interface {
-	Delete(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.DeleteResponse, error)
-	Defragment(ctx context.Context, endpoint string) (*clientv3.DefragmentResponse, error)
-	AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error)
-	AlarmDisarm(ctx context.Context, m *clientv3.AlarmMember) (*clientv3.AlarmResponse, error)
-}
-
 // makeRoom reclaims the space that FillQuota used with the documented steps: delete, compact,
 // defragment. If there is nothing to delete, the space was already reclaimed.
 func makeRoom(ctx context.Context, g *Ground, voters []string) error {
@@ -101,13 +94,9 @@ func makeRoom(ctx context.Context, g *Ground, voters []string) error {
 		return err
 	}
 	defer c.Close()
-	admin, ok := c.(administered)
-	if !ok {
-		return errors.New("this client cannot defragment")
-	}
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
-	r, err := admin.Delete(ctx, "/etcdrill/fill/", clientv3.WithPrefix())
+	r, err := c.Delete(ctx, "/etcdrill/fill/", clientv3.WithPrefix())
 	if err != nil {
 		return fmt.Errorf("reclaim space: %w", err)
 	}
@@ -126,13 +115,10 @@ func makeRoom(ctx context.Context, g *Ground, voters []string) error {
 }
 
 func defragment(ctx context.Context, g *Ground, name string) error {
-	c, err := g.Cast.Etcd(ctx, name)
-	if err != nil {
+	return onMember(ctx, g, name, func(c workload.Etcd) error {
+		_, err := c.Defragment(ctx, g.clientURL(name))
 		return err
-	}
-	defer c.Close()
-	_, err = c.(administered).Defragment(ctx, g.clientURL(name))
-	return err
+	})
 }
 
 // disarm disarms all alarms through the member on a host.
@@ -142,16 +128,12 @@ func disarm(ctx context.Context, g *Ground, name string) error {
 		return err
 	}
 	defer c.Close()
-	admin, ok := c.(administered)
-	if !ok {
-		return errors.New("this client cannot disarm alarms")
-	}
-	list, err := admin.AlarmList(ctx)
+	list, err := c.AlarmList(ctx)
 	if err != nil {
 		return fmt.Errorf("disarm: %w", err)
 	}
 	for _, a := range list.Alarms {
-		if _, err := admin.AlarmDisarm(ctx, (*clientv3.AlarmMember)(a)); err != nil {
+		if _, err := c.AlarmDisarm(ctx, (*clientv3.AlarmMember)(a)); err != nil {
 			return fmt.Errorf("disarm: %w", err)
 		}
 	}

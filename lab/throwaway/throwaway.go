@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
 )
 
@@ -36,7 +37,7 @@ func Restore(ctx context.Context, snapshot string) (revision int64, hash uint32,
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if lock, err := lockDir(dir); err == nil { // without locks, no other run removes it either
+	if lock, err := localfile.LockDir(dir); err == nil { // without locks, no other run removes it either
 		defer lock.Close()
 	}
 	config := memberConfig(filepath.Join(dir, "data"))
@@ -103,20 +104,9 @@ func removeAbandoned() {
 		if info, err := e.Info(); err != nil || time.Since(info.ModTime()) < time.Minute { // its run may have yet to lock it
 			continue
 		}
-		if lock, err := lockDir(dir); err == nil {
+		if lock, err := localfile.LockDir(dir); err == nil {
 			_ = os.RemoveAll(dir) // the next run tries again
 			_ = lock.Close()
 		}
 	}
-}
-
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
 }

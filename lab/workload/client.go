@@ -9,6 +9,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 // A client makes one call at a time, to one endpoint at a time. Only its own goroutine
@@ -60,7 +62,7 @@ func (c *client) do(ctx context.Context, o *Op) error {
 		return nil
 	}
 	c.lastErr = err
-	c.failOver(v.answered && !needsLogin(err))
+	c.failOver(v.answered && !IsLoginRejected(err))
 	// After one quick failure, retry at once. After several in a row, back off to reduce the
 	// load on the cluster and on this machine.
 	if o.Return-o.Call >= connectBackoffMax {
@@ -69,7 +71,7 @@ func (c *client) do(ctx context.Context, o *Op) error {
 	}
 	if c.failures++; c.failures > 1 {
 		spread := time.Duration(c.random.Int64N(int64(connectBackoffMax - connectBackoff)))
-		c.load.pause(ctx, connectBackoff+spread)
+		wait.SleepUnless(ctx, c.load.stopping, connectBackoff+spread)
 	}
 	return err
 }

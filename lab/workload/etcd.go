@@ -15,23 +15,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Etcd is the client interface to one member that loads and checkers use. A *clientv3.Client
-// with a single endpoint implements it.
+// Etcd is the client of one member that loads, faults and checkers use. It is a *clientv3.Client with a single
+// endpoint, unless a test replaces some of its methods.
 type Etcd interface {
-	Put(ctx context.Context, key, val string, opts ...clientv3.OpOption) (*clientv3.PutResponse, error)
-	Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error)
-	Delete(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.DeleteResponse, error)
-	Txn(ctx context.Context) clientv3.Txn
-	Grant(ctx context.Context, ttl int64) (*clientv3.LeaseGrantResponse, error)
-	KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error)
-	Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseRevokeResponse, error)
-	Watch(ctx context.Context, key string, opts ...clientv3.OpOption) clientv3.WatchChan
-	RequestProgress(ctx context.Context) error
-	Compact(ctx context.Context, rev int64, opts ...clientv3.CompactOption) (*clientv3.CompactResponse, error)
-	Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error)
-	HashKV(ctx context.Context, endpoint string, rev int64) (*clientv3.HashKVResponse, error)
-	MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error)
-	Close() error
+	clientv3.KV
+	clientv3.Lease
+	clientv3.Watcher
+	clientv3.Cluster
+	clientv3.Maintenance
+	clientv3.Auth
+	ActiveConnection() *grpc.ClientConn
 }
 
 // A Dial connects to the member at one endpoint only.

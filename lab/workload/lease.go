@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 // leaseKeys is how many keys a lease client attaches to each of its leases.
@@ -35,7 +37,7 @@ func (c *client) lease(ctx context.Context) {
 	// Use the granted TTL, which may be longer than the requested one.
 	third := time.Duration(grant.TTL) * time.Second / 3
 	for range 1 + c.random.IntN(3) {
-		if !c.load.pause(ctx, third) {
+		if !wait.SleepUnless(ctx, c.load.stopping, third) {
 			return
 		}
 		alive := Op{Client: c.id, Kind: KeepAlive, Lease: grant.Lease}

@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -106,58 +105,27 @@ func appendLine(b []byte, v any) []byte {
 // WriteTo writes the history in the format that ReadHistory reads. To keep the file readable,
 // each call directly precedes its reply, and marks and notices are placed in time order.
 func (h *History) WriteTo(w io.Writer) (int64, error) {
-	var n int64
-	buffered := bufio.NewWriterSize(w, 256<<10)
-	var line []byte
-	put := func() error {
-		m, err := buffered.Write(line)
-		n, line = n+int64(m), line[:0]
-		return err
-	}
-	header, err := json.Marshal(h.Header)
-	if err != nil {
-		return 0, fmt.Errorf("encode history: %w", err)
-	}
-	line = append(append(line, header...), '\n')
-	if err := put(); err != nil {
-		return n, err
-	}
+	text := appendLine(nil, h.Header)
 	marks, notices := h.Marks, h.Notices
-	before := func(at time.Duration) error {
-		for len(notices) > 0 && notices[0].At <= at {
-			line, notices = appendLine(line, notices[0]), notices[1:]
-			if err := put(); err != nil {
-				return err
-			}
+	appendEventsUntil := func(at time.Duration) {
+		for ; len(notices) > 0 && notices[0].At <= at; notices = notices[1:] {
+			text = appendLine(text, notices[0])
 		}
-		for len(marks) > 0 && marks[0].At <= at {
-			line, marks = appendLine(line, marks[0]), marks[1:]
-			if err := put(); err != nil {
-				return err
-			}
+		for ; len(marks) > 0 && marks[0].At <= at; marks = marks[1:] {
+			text = appendLine(text, marks[0])
 		}
-		return nil
 	}
 	for i := range h.Ops {
 		o := &h.Ops[i]
-		if err := before(o.Return); err != nil {
-			return n, err
-		}
-		line = appendReply(appendCall(line, uint64(i), o), uint64(i), o)
-		if err := put(); err != nil {
-			return n, err
-		}
+		appendEventsUntil(o.Return)
+		text = appendReply(appendCall(text, uint64(i), o), uint64(i), o)
 	}
-	if err := before(1<<63 - 1); err != nil {
-		return n, err
-	}
+	appendEventsUntil(1<<63 - 1)
 	if h.Complete {
-		line = appendLine(line, endLine{trailer{Ops: len(h.Ops), Notices: len(h.Notices), Marks: len(h.Marks)}})
-		if err := put(); err != nil {
-			return n, err
-		}
+		text = appendLine(text, endLine{trailer{Ops: len(h.Ops), Notices: len(h.Notices), Marks: len(h.Marks)}})
 	}
-	return n, buffered.Flush()
+	n, err := w.Write(text)
+	return int64(n), err
 }
 
 // line holds any line except the first. The pointer fields that are set identify its type.

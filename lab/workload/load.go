@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 // A Spec configures the load on a cluster. Zero fields take the default given in their
@@ -155,7 +157,7 @@ func Start(ctx context.Context, spec Spec, log *Log) (*Load, error) {
 	}
 	if spec.Refresh > 0 {
 		l.running.Go(func() {
-			for l.pause(ctx, spec.Refresh) {
+			for wait.SleepUnless(ctx, l.stopping, spec.Refresh) {
 				l.list()
 			}
 		})
@@ -275,7 +277,7 @@ func (l *Load) survey(ctx context.Context) (Header, error) {
 		if h.StartRevision > 0 {
 			break
 		}
-		if !l.pause(ctx, connectBackoffMax) {
+		if !wait.SleepUnless(ctx, l.stopping, connectBackoffMax) {
 			return h, fmt.Errorf("no endpoint answers a linearizable get: %w", last)
 		}
 	}
@@ -380,32 +382,6 @@ func (l *Load) Stop() (*History, error) {
 		l.history, l.err = l.log.close(true)
 	})
 	return l.history, l.err
-}
-
-// pause waits for d. It returns false if the load is stopped or ctx is done first.
-func (l *Load) pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	case <-l.stopping:
-		return false
-	}
-}
-
-// breathe is like pause, but keeps waiting after the clients have stopped, until the watchers
-// must exit.
-func (l *Load) breathe(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	case <-l.dry:
-	}
 }
 
 func (l *Load) over(ctx context.Context) bool {

@@ -56,8 +56,8 @@ func judge(err error) verdict {
 	return verdict{Unknown, false}
 }
 
-// needsLogin reports whether only a connection with another user or password can succeed.
-func needsLogin(err error) bool {
+// IsLoginRejected reports whether a member has answered, but does not accept the client's user or password.
+func IsLoginRejected(err error) bool {
 	return errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrAuthFailed) ||
 		errors.Is(err, rpctypes.ErrPermissionDenied) // etcd may take the name in a certificate for the user
 }

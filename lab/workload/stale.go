@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 // stalePause is the pause between two calls of a stale client, which only has to stay
@@ -33,7 +35,7 @@ func (c *client) runStale(ctx context.Context, call func(ctx context.Context) er
 		c.renew()
 		err := call(ctx)
 		c.load.standing(c, err == nil)
-		if !c.load.pause(ctx, stalePause) {
+		if !wait.SleepUnless(ctx, c.load.stopping, stalePause) {
 			return
 		}
 	}

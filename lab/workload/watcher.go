@@ -8,6 +8,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 const (
@@ -57,7 +59,7 @@ func (w *watcher) run(ctx context.Context) {
 		}
 		w.lastErr = err
 		w.failOver(told)
-		w.load.breathe(ctx, connectBackoff+time.Duration(w.random.Int64N(int64(connectBackoffMax))))
+		wait.SleepUnless(ctx, w.load.dry, connectBackoff+time.Duration(w.random.Int64N(int64(connectBackoffMax))))
 	}
 }
 

@@ -39,7 +39,7 @@ type PlaySpec struct {
 	Loopback bool
 
 	handOver     *handOver   // set by StartCluster
-	turn         *Turn       // see SetTurn
+	Turn         Turn        // if set, the scenario waits for it after its set-up
 	FallbackLock *sync.Mutex // allows a second run on the container lab, one at a time; nil forbids it
 	limit        string      // see AsFallback
 	UserPath     string      // PATH of the user's shell commands; empty is the system's
@@ -98,7 +98,7 @@ type Result struct {
 	MissedTurn      bool   // a run with a Turn has ended before it got its scenario
 	StoppingMoments []int  // the numbers of the moments whose calls have stopped a member
 
-	failsOnlyStrictly bool
+	FailsOnlyStrictly bool // the result comes from FailStrictly
 }
 
 // Struck is the result of one Strike of a scenario.
@@ -162,7 +162,7 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 		Phases: p.phases, Ended: p.finish, Postgres: sc.Start.Postgres,
 	})
 	r.Scenario, r.Limit, r.StoppingMoments = p.sc, p.limit(), p.stoppingMoments()
-	r.MissedTurn = p.spec.turn != nil
+	r.MissedTurn = p.spec.Turn != nil
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == result.Pass {
 		r.Verdict, r.Reasons = result.Infra, append(r.Reasons, err.Error())
@@ -206,7 +206,7 @@ func RerunCommand(r Result, prefix string) string {
 	if lab := LabOf(r); lab != rig.EmbeddedLab {
 		again += " -lab=" + lab
 	}
-	if FailsOnlyStrictly(r) {
+	if r.FailsOnlyStrictly {
 		again += " -strict"
 	}
 	if m := r.Scenario.Mutant; m != "" {
@@ -219,12 +219,9 @@ func RerunCommand(r Result, prefix string) string {
 func FailStrictly(r Result, reasons []string) Result {
 	r.Verdict = result.Violation
 	r.Reasons = reasons
-	r.failsOnlyStrictly = true
+	r.FailsOnlyStrictly = true
 	return r
 }
-
-// FailsOnlyStrictly reports whether a result comes from FailStrictly.
-func FailsOnlyStrictly(r Result) bool { return r.failsOnlyStrictly }
 
 // LimitedResult returns the result of a scenario that is not run, because it would meet a limit of its lab.
 func LimitedResult(spec PlaySpec, sc scenario.Scenario, limit string) Result {

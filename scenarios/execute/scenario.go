@@ -72,7 +72,7 @@ func (p *scenarioRunner) phases(_ context.Context, ex *Executor) (Phases, error)
 	switch {
 	case p.spec.handOver != nil:
 		return Phases{SetUp: p.setUp(), Test: []Step{p.spec.handOver.action(p.injector.Env.Disks)}}, nil
-	case p.spec.turn != nil:
+	case p.spec.Turn != nil:
 		return Phases{SetUp: p.setUp(), Test: []Step{p.turnAction()}, recovery: p.recoverAndCheck}, nil
 	}
 	return Phases{SetUp: p.setUp(), Test: p.testSteps(ex), recovery: p.recoverAndCheck}, nil

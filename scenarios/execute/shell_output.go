@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
@@ -102,7 +103,7 @@ func (k *keptLines) add(line result.OutputLine) {
 func (k *keptLines) all() []result.OutputLine {
 	var gap []result.OutputLine
 	if k.dropped > 0 {
-		text := fmt.Sprintf("(%s left out)", wording.Count(k.dropped, "line"))
+		text := fmt.Sprintf("(%s left out)", textfmt.Pluralize(k.dropped, "line"))
 		gap = append(gap, result.OutputLine{At: k.last[0].At, Text: text})
 	}
 	return slices.Concat(k.first, gap, k.last)

@@ -27,11 +27,11 @@ func (p *scenarioRunner) turnAction() Action {
 
 // takeTurn replaces the scenario.
 func (p *scenarioRunner) takeTurn(ctx context.Context, ex *Executor) error {
-	sc, err := (*p.spec.turn)(ctx)
+	sc, err := p.spec.Turn(ctx)
 	if err != nil {
 		return err
 	}
-	p.spec.turn = nil
+	p.spec.Turn = nil
 	_ = p.injector.Close() // it has injected nothing
 	p.setScenario(sc)
 	ex.Seed = p.seed

@@ -8,19 +8,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
-
-// authClient is the part of an etcd client that creates users and roles.
-type authClient interface {
-	UserAdd(ctx context.Context, name, password string) (*clientv3.AuthUserAddResponse, error)
-	RoleAdd(ctx context.Context, name string) (*clientv3.AuthRoleAddResponse, error)
-	RoleGrantPermission(ctx context.Context, name, key, rangeEnd string, permission clientv3.PermissionType) (*clientv3.AuthRoleGrantPermissionResponse, error)
-	UserGrantRole(ctx context.Context, user, role string) (*clientv3.AuthUserGrantRoleResponse, error)
-}
 
 // UsersSetUp returns the steps that give all clients of a cluster credentials before authentication is
 // enabled. The twin of a capture keeps etcdctl's files as production has them, so that it gets the same plan.
@@ -86,7 +79,7 @@ func giveEtcdctlPasswords(ctx context.Context, ex *Executor) error {
 
 // createWriter creates a user that may read and write the keys under a prefix.
 func (ex *Executor) createWriter(ctx context.Context, user, prefix string) error {
-	return ex.makeUser(ctx, user, user, func(k authClient) error {
+	return ex.makeUser(ctx, user, user, func(k workload.Etcd) error {
 		if _, err := k.RoleAdd(ctx, user); err != nil {
 			return err
 		}
@@ -98,7 +91,7 @@ func (ex *Executor) createWriter(ctx context.Context, user, prefix string) error
 // switchToDeputy makes etcdrill log in as a second user with the root role, as at sites that reserve
 // root's password for emergencies.
 func switchToDeputy(ctx context.Context, ex *Executor) error {
-	if err := ex.makeUser(ctx, rig.DeputyUser, rig.RootRole, func(authClient) error { return nil }); err != nil {
+	if err := ex.makeUser(ctx, rig.DeputyUser, rig.RootRole, func(workload.Etcd) error { return nil }); err != nil {
 		return err
 	}
 	ex.Env["ETCDCTL_USER"] = rig.DeputyUser
@@ -106,22 +99,18 @@ func switchToDeputy(ctx context.Context, ex *Executor) error {
 }
 
 // makeUser creates a user, calls makeRole, and grants the role to the user.
-func (ex *Executor) makeUser(ctx context.Context, user, role string, makeRole func(k authClient) error) error {
+func (ex *Executor) makeUser(ctx context.Context, user, role string, makeRole func(k workload.Etcd) error) error {
 	etcd, err := ex.Rig.Client(ctx, ex.Members[0])
 	if err != nil {
 		return err
 	}
 	defer etcd.Close()
-	k, ok := etcd.(authClient)
-	if !ok {
-		return errors.New("this client cannot create users")
-	}
-	if _, err := k.UserAdd(ctx, user, rig.LabPassword); err != nil {
+	if _, err := etcd.UserAdd(ctx, user, rig.LabPassword); err != nil {
 		return err
 	}
-	if err := makeRole(k); err != nil {
+	if err := makeRole(etcd); err != nil {
 		return err
 	}
-	_, err = k.UserGrantRole(ctx, user, role)
+	_, err = etcd.UserGrantRole(ctx, user, role)
 	return err
 }

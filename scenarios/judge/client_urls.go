@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/sop/capture"
 )
 
 // checkClientURLs checks that clients on other hosts can use what the voters advertise. It exempts the
@@ -84,7 +85,7 @@ func (ev *Evidence) tryClientURL(ctx context.Context, name, rawURL string) error
 
 // labHostIn returns the host of the lab that a URL names, or "".
 func (ev *Evidence) labHostIn(rawURL string) string {
-	if address := ev.Rig.Address(rules.HostIn(rawURL)); slices.Contains(ev.Rig.Backend.Hosts(), address) {
+	if address := ev.Rig.Address(capture.HostIn(rawURL)); slices.Contains(ev.Rig.Backend.Hosts(), address) {
 		return address
 	}
 	return ""

@@ -62,7 +62,7 @@ func (ev *Evidence) RecordKeys(ctx context.Context) (works bool) {
 			case err == nil:
 				ev.watchKeys(ctx, dial)
 				return true
-			case rig.IsLoginRejected(err):
+			case workload.IsLoginRejected(err):
 				rejectsLab = true
 			}
 		}

@@ -55,7 +55,7 @@ func (ev *Evidence) askWhatServes(ctx context.Context, dial workload.Dial, name 
 			return rules.ServingHost{Name: name, Cluster: status.Header.ClusterId, IsApart: isApart}
 		case ev.isMember(name) || len(ev.hostsWhere(ctx, []string{name}, hasProcess)) == 0:
 			return rules.ServingHost{} // cluster-recovers reports a member
-		case rig.IsLoginRejected(err):
+		case workload.IsLoginRejected(err):
 			return rules.ServingHost{Name: name, RejectsLogin: true}
 		case rig.Pause(asking, pollEvery) != nil:
 			return rules.ServingHost{Name: name, IsSilent: true}

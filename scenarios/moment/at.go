@@ -74,7 +74,7 @@ func (a At) String() string {
 // Matches reports whether m matches the step and state of a. It ignores Nth, which the caller must
 // count.
 func Matches(a At, m Moment) bool {
-	if a.State == journal.Began && m.onlyWaits() {
+	if a.State == journal.Began && onlyWaits(m) {
 		return MatchesStep(a, m) // it has no moment Began, so its first moment counts
 	}
 	state := m.State

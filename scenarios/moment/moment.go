@@ -2,7 +2,6 @@ package moment
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/scenarios/moment/hook"
@@ -23,17 +22,7 @@ const Unheard journal.State = hook.Unheard
 const Scanned journal.State = hook.Scanned
 
 // A Moment is a point in a run: a kill point, or a record of its journal.
-type Moment struct {
-	N     int           `json:"n"` // sequence number in the run, from 1
-	Step  int           `json:"step,omitempty"`
-	Title string        `json:"title,omitempty"` // title of the step
-	Host  string        `json:"host,omitempty"`
-	State journal.State `json:"state"`
-
-	StepID plan.StepID `json:"step_id,omitempty"`
-	// Safeguard is set instead of StepID while the process waits for a safeguard.
-	Safeguard string `json:"safeguard,omitempty"`
-}
+type Moment = hook.Moment
 
 // StepOf returns the name of the moment's step in At.Step. The title is used only for a
 // process that sends no ID, such as a binary of the first release.
@@ -45,17 +34,8 @@ func StepOf(m Moment) string {
 	return cmp.Or(string(id), m.Title)
 }
 
-// String describes the moment: "recorded: promote to voter".
-func (m Moment) String() string {
-	at := ""
-	if m.Host != "" {
-		at = " on " + m.Host
-	}
-	return fmt.Sprintf("%s: %s%s", m.State, m.Title, at)
-}
-
 // onlyWaits reports whether a moment belongs to a step that changes nothing.
-func (m Moment) onlyWaits() bool {
+func onlyWaits(m Moment) bool {
 	id := string(m.StepID)
 	return id == "" && m.Safeguard != "" || m.StepID == plan.StepSoak || strings.HasPrefix(id, "wait-") || strings.HasPrefix(id, "check-")
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/result/report"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 )
 
 // A Database holds the results of a PostgreSQL cluster while procedures ran on its etcd.
@@ -53,7 +53,7 @@ type DatabaseImpact struct {
 
 // DatabaseCounts formats the failovers, the demotions and the longest gap.
 func DatabaseCounts(d *Database) string {
-	return fmt.Sprintf("%s, %s, longest gap %.0f ms", wording.Count(d.Failovers, "failover"), wording.Count(d.Demotions, "demotion"), d.MaxWriteGapMS)
+	return fmt.Sprintf("%s, %s, longest gap %.0f ms", textfmt.Pluralize(d.Failovers, "failover"), textfmt.Pluralize(d.Demotions, "demotion"), d.MaxWriteGapMS)
 }
 
 // DatabaseSentence says what happened to PostgreSQL.

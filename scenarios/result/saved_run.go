@@ -1,17 +1,15 @@
 package result
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -84,18 +82,7 @@ func (d Dir) SaveEvidence(e check.Evidence) error {
 }
 
 // Sum returns the SHA-256 sum of a file of the run.
-func (d Dir) Sum(name string) (string, error) {
-	f, err := os.Open(d.Path(name))
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(h.Sum(nil)), nil
-}
+func (d Dir) Sum(name string) (string, error) { return localfile.SHA256(d.Path(name)) }
 
 var (
 	// ErrNoRun means that a directory does not contain a run that can be checked.

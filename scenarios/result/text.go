@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 )
 
@@ -121,7 +122,7 @@ func (d *Database) databaseText() string {
 	rows := fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms",
 		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS)
 	vip := fmt.Sprintf("; the VIP was absent %s, for %.1f ms in total, and on two hosts at once for %.1f ms",
-		wording.Count(d.VIPGoneTimes, "time"), d.VIPGoneMS, d.VIPTwiceMS)
+		textfmt.Pluralize(d.VIPGoneTimes, "time"), d.VIPGoneMS, d.VIPTwiceMS)
 	b.WriteString(wording.Fold("", rows+ifVIP(vip)))
 	if d.Settings != "" { // the first releases did not count failovers
 		b.WriteString(wording.Fold("", DatabaseSentence(d)))

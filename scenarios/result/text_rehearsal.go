@@ -17,7 +17,7 @@ func Conclusion(s *Summary) string {
 		text = wording.Fold(s.verdictText()+": ", s.Reasons[0])
 	}
 	if len(s.Reasons) > 1 {
-		text += fmt.Sprintf("  (and %s in the report)\n", wording.Count(len(s.Reasons)-1, "more reason"))
+		text += fmt.Sprintf("  (and %s in the report)\n", textfmt.Pluralize(len(s.Reasons)-1, "more reason"))
 	}
 	return text + NextStepsText(s)
 }

@@ -127,7 +127,7 @@ func (r *Rig) Command(ctx context.Context, c Command) (Outcome, error) {
 				if m.State == moment.Unheard {
 					held.lost.Store(true)
 				}
-				c.Moments(ctx, held, moment.Moment(m))
+				c.Moments(ctx, held, m)
 				return hook.Reply{Lose: held.lose}
 			})
 		}()

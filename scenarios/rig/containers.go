@@ -25,8 +25,7 @@ type MachineSpec struct {
 	Root  string // absolute path of the directory of container labs
 	Cache string // absolute path of the directory of etcd binaries
 	Path  string // PATH for etcdrill, which needs ssh
-
-	gate bool // see container.Spec.Gate
+	Gate  bool   // see container.Spec.Gate
 }
 
 // A Stand is a container lab on which scenarios run one after another. Containers are slow
@@ -49,7 +48,7 @@ func NewStand(ctx context.Context, spec MachineSpec, machines []container.Machin
 	if spec.Root == "" || spec.Cache == "" {
 		return nil, errors.New("a container lab needs a cache directory: set HOME or XDG_CACHE_HOME")
 	}
-	lab, err := container.Up(ctx, container.Spec{Root: spec.Root, Cache: spec.Cache, Machines: machines, Inventory: inventory, Gate: spec.gate, Progress: progress})
+	lab, err := container.Up(ctx, container.Spec{Root: spec.Root, Cache: spec.Cache, Machines: machines, Inventory: inventory, Gate: spec.Gate, Progress: progress})
 	if err != nil {
 		return nil, fmt.Errorf("start the container lab: %w", err)
 	}

@@ -23,11 +23,7 @@ func hostsIn(path, group string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var hosts []string
-	for _, h := range g.Hosts {
-		hosts = append(hosts, h.Name)
-	}
-	return hosts, nil
+	return g.HostNames(), nil
 }
 
 func groupIn(path, group string) (*inventory.Group, error) {

@@ -3,14 +3,12 @@ package rig
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -42,12 +40,6 @@ func (r *Rig) HasNewLogin() bool {
 	return f.rootPassword != "" || f.loginRejection != nil
 }
 
-// IsLoginRejected reports whether a member has answered, but does not accept the client's user.
-func IsLoginRejected(err error) bool {
-	return errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrAuthFailed) ||
-		errors.Is(err, rpctypes.ErrPermissionDenied)
-}
-
 // A loginFunc connects to one member as a user. An empty user does not log in.
 type loginFunc func(ctx context.Context, user, password string) (workload.Etcd, error)
 
@@ -68,7 +60,7 @@ func (r *Rig) logIn(ctx context.Context, dial loginFunc, user, password string) 
 	if answer == nil {
 		r.followed.noteLogin(nil)
 	}
-	if !IsLoginRejected(answer) {
+	if !workload.IsLoginRejected(answer) {
 		return etcd, err
 	}
 	found := r.findRootPassword(ctx, dial, password)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -69,17 +70,12 @@ func projectsOf(dir, line string) []string {
 	for _, start := range starts {
 		at, err := filepath.EvalSymlinks(start)
 		for ; err == nil && at != filepath.Dir(at); at = filepath.Dir(at) {
-			if slices.ContainsFunc(projectMarks, func(mark string) bool { return onDisk(filepath.Join(at, mark)) }) {
+			if slices.ContainsFunc(projectMarks, func(mark string) bool { return localfile.Exists(filepath.Join(at, mark)) }) {
 				projects = append(projects, at)
 			}
 		}
 	}
 	return projects
-}
-
-func onDisk(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // project replaces the inventory, the keys and the state in a directory.
@@ -92,7 +88,7 @@ func (s *standIns) project(dir string) error {
 	s.locks = append(s.locks, lock)
 	_ = syscall.Flock(int(lock.Fd()), syscall.LOCK_SH) // without locks, release keeps the mount points
 	s.inventory(filepath.Join(dir, "pigsty.yml"))
-	if config := filepath.Join(dir, "ansible.cfg"); onDisk(config) {
+	if config := filepath.Join(dir, "ansible.cfg"); localfile.Exists(config) {
 		named, _ := inventory.FindConfig([]string{"ANSIBLE_CONFIG=" + config}).Locate() // it need not name one
 		for _, path := range named {
 			s.inventory(path)
@@ -121,7 +117,7 @@ func (s *standIns) keysAndState(dir string) {
 // inventory replaces an inventory. In a directory, one file becomes the lab's inventory and
 // the others are empty.
 func (s *standIns) inventory(path string) {
-	if !onDisk(path) {
+	if !localfile.Exists(path) {
 		return
 	}
 	entries, err := os.ReadDir(path)

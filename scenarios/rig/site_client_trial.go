@@ -190,7 +190,7 @@ func (r *Rig) tryLogin(ctx context.Context, c SiteClient, endpoint string, confi
 		_, err = etcd.Get(ctx, c.key, clientv3.WithSerializable(), clientv3.WithCountOnly())
 	}
 	switch {
-	case !IsLoginRejected(err):
+	case !workload.IsLoginRejected(err):
 		return err
 	case c.user == "":
 		return lockout("authentication is enabled, and it has no user")

@@ -43,7 +43,6 @@ type CapturedTwin struct {
 	// LackedDiagnoses names the diagnoses that only production has. BuildOn finds them.
 	LackedDiagnoses []string
 
-	etcd     string   // the version that the hosts have at first; empty for the lab's own
 	Packages []string // the versions that they can install
 	// PostgresHosts are the hosts on which a container lab runs PostgreSQL. Databases are the same
 	// if this lab does so, and else empty.
@@ -116,7 +115,7 @@ func (t *CapturedTwin) RigSpec(spec Spec) Spec {
 	if spec.Version = ""; spec.Versions[t.Version()] != "" {
 		spec.Version = t.Version()
 	}
-	t.etcd, t.Packages = spec.Version, slices.Sorted(maps.Keys(spec.Versions))
+	t.Packages = slices.Sorted(maps.Keys(spec.Versions))
 	return spec
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -105,7 +105,7 @@ func (s Scenario) whyNotOnTwin(g *inventory.Group) string {
 	case s.Tier == Soak || IsWalkRun(s.Name):
 		return "the soak test runs on the built-in inventory only"
 	case len(g.Hosts) < n || len(g.Hosts) > n && !anySize:
-		return fmt.Sprintf("it needs %s, and the inventory has %d", wording.Count(n, "member"), len(g.Hosts))
+		return fmt.Sprintf("it needs %s, and the inventory has %d", textfmt.Pluralize(n, "member"), len(g.Hosts))
 	case s.Start.Vars != "":
 		return "it sets variables of its own: " + strings.ReplaceAll(s.Start.Vars, "\n", ", ")
 	case s.Start.Infra:

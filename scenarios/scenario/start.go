@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
 	"github.com/etcdrill/etcdrill/sop/capture"
@@ -141,7 +141,7 @@ func freeHostsOf(t *rig.Twin, n int) (free []string, err error) {
 		}
 	}
 	if len(free) < n {
-		return nil, fmt.Errorf("the network of %s has no free addresses for %s", next, wording.Count(n, "spare host"))
+		return nil, fmt.Errorf("the network of %s has no free addresses for %s", next, textfmt.Pluralize(n, "spare host"))
 	}
 	return free, nil
 }

@@ -3,6 +3,8 @@ package advice
 import (
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // A Severity says how urgent a Diagnosis is.
@@ -55,7 +57,7 @@ func (f Finding) EvidenceBesideMessage() (shown []Note) {
 }
 
 // JoinParts returns the message that is made of some written notes.
-func JoinParts(parts []Note) string { return strings.Join(NoteStrings(parts), "; ") }
+func JoinParts(parts []Note) string { return strings.Join(textfmt.Strings(parts), "; ") }
 
 // A Program is etcd or one of its clients, on a host.
 type Program struct {

@@ -134,14 +134,6 @@ func WriteNotes(notes []Note, format func(Command) string) (written []Note) {
 	return written
 }
 
-// NoteStrings returns the text of each note.
-func NoteStrings(written []Note) (list []string) {
-	for _, n := range written {
-		list = append(list, n.String())
-	}
-	return list
-}
-
 // MarshalText stores a note as its text.
 func (n Note) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 

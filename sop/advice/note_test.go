@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 )
 
@@ -98,6 +99,6 @@ func TestWrittenNotesHaveCompleteCommands(t *testing.T) {
 	t.Parallel()
 	notes := []advice.Note{advice.NewNote("it is down").Advise("; run %s", advice.Status())}
 	written := advice.WriteNotes(notes, func(c advice.Command) string { return "INVENTORY='a b' mage " + string(c.Target) })
-	require.Equal(t, []string{"it is down; run\n  INVENTORY='a b' mage status"}, advice.NoteStrings(written))
+	require.Equal(t, []string{"it is down; run\n  INVENTORY='a b' mage status"}, textfmt.Strings(written))
 	require.Equal(t, []advice.Command{advice.Status()}, notes[0].Advice.Commands(), "the original is not changed")
 }

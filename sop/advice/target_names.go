@@ -8,6 +8,7 @@ const (
 	TargetAlarmList      TargetName = "alarm:list"
 	TargetStatus         TargetName = "status"
 	TargetInventoryCheck TargetName = "inventory:check"
+	TargetInventoryInit  TargetName = "inventory:init"
 	TargetApply          TargetName = "apply"
 	TargetAddMember      TargetName = "addMember"
 	TargetRemoveMember   TargetName = "removeMember"
@@ -35,4 +36,5 @@ const (
 	TargetDestroyCluster TargetName = "destroyCluster"
 	TargetPurgeCluster   TargetName = "purgeCluster"
 	TargetPurgeHost      TargetName = "purgeHost"
+	TargetCapture        TargetName = "capture"
 )

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 )
 
@@ -90,7 +91,7 @@ func checkSetting(name, value string) error {
 
 // checkListenURLs accepts the URLs on which a member listens. The inventory may have a placeholder for the host.
 func checkListenURLs(value string) error {
-	for _, item := range settings.Items(value) {
+	for _, item := range textfmt.Items(value) {
 		if !aListenURL.MatchString(item) {
 			return errors.New("expected URLs such as http://127.0.0.1:2381")
 		}

@@ -14,15 +14,6 @@ func Check(args []string, targets []target.Target) error {
 	return err
 }
 
-// Parse returns the calls of Read, but none for an empty line, -l or -h.
-func Parse(args []string, targets []target.Target) ([]Call, error) {
-	r, err := Read(args, targets)
-	if r.mageHelp {
-		return nil, nil
-	}
-	return r.Calls, err
-}
-
 // ForMage returns a command line in canonical form. A line that Read refuses stays as it is.
 func ForMage(args []string, targets []target.Target) []string {
 	r, err := Read(args, targets)

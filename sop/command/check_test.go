@@ -184,8 +184,9 @@ func TestLinesFit(t *testing.T) {
 
 // Mage's parameters and a parsed command line give the same call.
 func TestParseAndBindAgree(t *testing.T) {
-	calls, err := Parse([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, target.All())
+	read, err := Read([]string{"Scenario:Run", "pr", "-SEED=7", "-walk=1m30s", "-shrink", "-junit=a=b.xml"}, target.All())
 	require.NoError(t, err)
+	calls := read.Calls
 	target, err := Find("scenario:run", target.All())
 	require.NoError(t, err)
 	given := map[string]any{"seed": new(7), "walk": new(90 * time.Second), "junit": new("a=b.xml"), "shrink": new(true)}
@@ -208,8 +209,9 @@ func TestParseAndBindAgree(t *testing.T) {
 }
 
 func TestOverrideKeepsFalseApartFromAbsent(t *testing.T) {
-	calls, err := Parse([]string{"createCluster", "-clean=false"}, target.All())
+	read, err := Read([]string{"createCluster", "-clean=false"}, target.All())
 	require.NoError(t, err)
+	calls := read.Calls
 	require.Equal(t, new(false), calls[0].Override("clean"))
 	require.Nil(t, calls[0].Override("safeguard"))
 	require.Nil(t, calls[0].List("waive"))

@@ -53,9 +53,6 @@ func misplacedRehearsal(procedure []string) error {
 
 const inventoryAdvice = target.InventoryAdvice
 
-// Nearest returns the name that s is most likely a misspelling of.
-func Nearest(s string, names []string) (string, bool) { return textfmt.Nearest(s, names) }
-
 // foreignOption returns the advice for an option of another tool, or "" if t has no equivalent.
 func foreignOption(t target.Target, name string) string {
 	is := func(names ...string) bool { return slices.Contains(names, name) }
@@ -111,7 +108,7 @@ func unknownFlag(t target.Target, word string, targets []target.Target) error {
 	for _, f := range t.Flags {
 		names = append(names, f.Name)
 	}
-	near, ok := Nearest(name, names)
+	near, ok := textfmt.Nearest(name, names)
 	if anyHas(targets, word) && (!ok || textfmt.Distance(name, near) > 1) { // -host may mean -hosts, but -clean does not mean -plan
 		return fmt.Errorf("unknown option %q: only other targets have it", typed)
 	}
@@ -181,7 +178,7 @@ func misspeltTarget(typed string, targets []target.Target) []string {
 			names = append(names, t.Name)
 		}
 	}
-	if near, found := Nearest(typed, names); found {
+	if near, found := textfmt.Nearest(typed, names); found {
 		return []string{near}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // ClientEnv is the environment of etcdctl for a login shell,
@@ -245,7 +247,7 @@ func ParseClientEnv(content []byte) (ClientEnv, error) {
 		}
 		switch a.name {
 		case envEndpoints:
-			c.Endpoints, endpoints = splitList(a.value), true
+			c.Endpoints, endpoints = textfmt.Items(a.value), true
 		case envCA:
 			c.CAFile = a.value
 		case envCert:
@@ -297,7 +299,7 @@ func editClientEnv(content []byte, endpoints []string) ([]byte, error) {
 		return nil, ErrNoEndpoints
 	case at.computed:
 		return nil, fmt.Errorf("line %d: the shell computes %s; it is not edited automatically", at.line, envEndpoints)
-	case SameEndpoints(splitList(at.value), endpoints):
+	case SameEndpoints(textfmt.Items(at.value), endpoints):
 		return content, nil
 	}
 	text := strings.Join(endpoints, ",")

@@ -14,7 +14,6 @@
 // comments, order, quoting and line endings stay.
 //
 //	after, err := config.EditMember(before, config.MemberEdit{State: &existing})
-//	fmt.Print(config.Diff(config.ConfPath, before, after))
 //
 // Each edit parses its own result and checks that nothing else has changed. If a
 // file cannot be edited safely, the error gives the line and the reason. An edit

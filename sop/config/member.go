@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // The two values of initial-cluster-state.
@@ -234,7 +236,7 @@ func formatInitial(peers []Peer) string {
 // parseInitial reads initial-cluster.
 func parseInitial(s string) ([]Peer, error) {
 	var peers []Peer
-	for _, item := range splitList(s) {
+	for _, item := range textfmt.Items(s) {
 		name, u, ok := strings.Cut(item, "=")
 		if !ok {
 			return nil, fmt.Errorf("%s: %q is not NAME=URL", keyInitial, item)
@@ -256,8 +258,8 @@ func orElse(given, derived []string) []string {
 
 func derivedListenPeer(advertised string) []string {
 	var listen []string
-	for _, u := range splitList(advertised) {
-		listen = appendNew(listen, bindable(u))
+	for _, u := range textfmt.Items(advertised) {
+		listen = textfmt.AppendNew(listen, bindable(u))
 	}
 	return listen
 }
@@ -266,8 +268,8 @@ func derivedListenPeer(advertised string) []string {
 // reach the member.
 func derivedListenClient(advertised string) []string {
 	var listen []string
-	for _, u := range splitList(advertised) {
-		listen = appendNew(listen, bindable(u))
+	for _, u := range textfmt.Items(advertised) {
+		listen = textfmt.AppendNew(listen, bindable(u))
 	}
 	for _, u := range slices.Clone(listen) {
 		parsed, err := url.Parse(u)
@@ -277,16 +279,9 @@ func derivedListenClient(advertised string) []string {
 		if ip, err := netip.ParseAddr(parsed.Hostname()); err == nil && ip.IsUnspecified() && ip.Is4() {
 			continue // 0.0.0.0 includes the loopback address
 		}
-		listen = appendNew(listen, parsed.Scheme+"://"+net.JoinHostPort("127.0.0.1", parsed.Port()))
+		listen = textfmt.AppendNew(listen, parsed.Scheme+"://"+net.JoinHostPort("127.0.0.1", parsed.Port()))
 	}
 	return listen
-}
-
-func appendNew(list []string, s string) []string {
-	if slices.Contains(list, s) {
-		return list
-	}
-	return append(list, s)
 }
 
 // bindable returns the listen URL for an advertised URL.
@@ -353,7 +348,7 @@ func parseMember(content []byte) (Member, error) {
 		KeyFile:             r.text(sectionClient, keyKey),
 	}
 	initial := r.text(keyInitial)
-	listenPeer, listenClient := splitList(r.text(keyListenPeer)), splitList(r.text(keyListenClient))
+	listenPeer, listenClient := textfmt.Items(r.text(keyListenPeer)), textfmt.Items(r.text(keyListenClient))
 	peer := TLSFiles{r.text(sectionPeer, keyCA), r.text(sectionPeer, keyCert), r.text(sectionPeer, keyKey)}
 	if r.err != nil {
 		return Member{}, r.err
@@ -427,7 +422,7 @@ func (d *document) others() ([]Setting, error) {
 		if !found || isNull(p.value) {
 			continue
 		}
-		v := resolved(p.value)
+		v := WithoutAlias(p.value)
 		if v == nil || v.Kind != yaml.MappingNode {
 			return nil, fmt.Errorf("line %d: %s is not a mapping", p.key.Line, section)
 		}
@@ -474,7 +469,7 @@ func (m Member) Check() error {
 		if list == "" {
 			fault("%s is empty", key)
 		}
-		for _, u := range splitList(list) {
+		for _, u := range textfmt.Items(list) {
 			if err := checkURL(u); err != nil {
 				fault("%s: %w", key, err)
 			}
@@ -487,7 +482,7 @@ func (m Member) Check() error {
 		if err := p.check(); err != nil {
 			faults = append(faults, err)
 		}
-		self = self || p.Name == m.Name && slices.Contains(splitList(m.PeerURL), p.URL)
+		self = self || p.Name == m.Name && slices.Contains(textfmt.Items(m.PeerURL), p.URL)
 	}
 	if !self {
 		fault("%s does not contain the member itself, %s=%s", keyInitial, m.Name, m.PeerURL)

@@ -218,9 +218,7 @@ func plainly(content []byte, m Member) bool {
 			return false
 		}
 	}
-	// The quota must be a decimal number without signs or underscores.
-	p, _ := d.find(keyQuota)
-	return !strings.ContainsAny(p.value.Value, "_+xXoObBeE.") && !strings.HasPrefix(p.value.Value, "0")
+	return true
 }
 
 // A value that comes from a YAML merge is overridden by adding an explicit key to etcd.conf.

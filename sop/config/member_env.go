@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // variable returns etcd's environment variable for an option: its name in upper case, with the
@@ -58,9 +60,9 @@ func parseEnv(content []byte) (Member, error) {
 		case variable(keyInitial):
 			m.Initial, err = parseInitial(a.value)
 		case variable(keyListenPeer):
-			listenPeer = splitList(a.value)
+			listenPeer = textfmt.Items(a.value)
 		case variable(keyListenClient):
-			listenClient = splitList(a.value)
+			listenClient = textfmt.Items(a.value)
 		case variable(keyElection):
 			m.ElectionMs, err = strconv.Atoi(a.value)
 		case variable(keyHeartbeat):

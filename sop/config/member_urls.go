@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/system/hostlocal"
 )
 
@@ -36,7 +37,7 @@ func (m Member) URLChanges(peerURL, clientURL string) []URLChange {
 		if side.advertised == "" {
 			continue
 		}
-		if !slices.ContainsFunc(splitList(side.advertised), func(u string) bool { return advertises(u, side.want) }) {
+		if !slices.ContainsFunc(textfmt.Items(side.advertised), func(u string) bool { return advertises(u, side.want) }) {
 			all = append(all, URLChange{side.advertiseKey, side.peer, side.advertised, side.want})
 		}
 		listen := orElse(side.listen, side.derive(side.advertised))

@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // An Override is an endpoint list that a client receives outside its configuration file. It
@@ -32,7 +34,7 @@ func PatroniOverride(env []string, inFile bool) (o Override, found bool) {
 			if address != "" && !strings.Contains(address, ":") {
 				address += ":2379"
 			}
-			o.Endpoints = splitList(address)
+			o.Endpoints = textfmt.Items(address)
 		case "HOSTS", "HOST":
 			var err error
 			if o.Endpoints, err = patroniList(value); err != nil && !errors.Is(err, ErrNoEndpoints) {
@@ -66,7 +68,7 @@ func VIPManagerOverride(args, env []string) (o Override, found bool) {
 			o.Name, value, found = option, v, true
 		}
 	}
-	for _, e := range splitList(value) {
+	for _, e := range textfmt.Items(value) {
 		o.Endpoints = append(o.Endpoints, withoutUser(e))
 	}
 	return o, found

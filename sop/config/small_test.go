@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/text/diff"
 )
 
 func TestNewToken(t *testing.T) {
@@ -41,8 +43,8 @@ func TestSameEndpoints(t *testing.T) {
 		{"", "a:1", false},
 		{"::1", "[::1]", false},
 	} {
-		require.Equal(t, c.same, SameEndpoints(splitList(c.a), splitList(c.b)), "%+v", c)
-		require.Equal(t, c.same, SameEndpoints(splitList(c.b), splitList(c.a)), "%+v", c)
+		require.Equal(t, c.same, SameEndpoints(textfmt.Items(c.a), textfmt.Items(c.b)), "%+v", c)
+		require.Equal(t, c.same, SameEndpoints(textfmt.Items(c.b), textfmt.Items(c.a)), "%+v", c)
 	}
 }
 
@@ -79,7 +81,7 @@ func TestDiff(t *testing.T) {
 	before := strings.ReplaceAll(patroni, "HOSTS", "'10.10.10.10:2379'   # sorted")
 	after, err := EditPatroni([]byte(before), []string{"10.10.10.11:2379"})
 	require.NoError(t, err)
-	require.Empty(t, Diff("x", []byte(before), []byte(before)))
+	require.Empty(t, diff.Masked("x", []byte(before), []byte(before)))
 	require.Equal(t, `--- /etc/patroni/patroni.yml
 +++ /etc/patroni/patroni.yml
 @@ -5,5 +5,5 @@
@@ -89,7 +91,7 @@ func TestDiff(t *testing.T) {
 +  hosts: '10.10.10.11:2379'   # sorted
    cacert: /pg/cert/ca.crt
    cert:   /pg/cert/server.crt
-`, Diff(PatroniPath, []byte(before), after))
+`, diff.Masked(PatroniPath, []byte(before), after))
 }
 
 func TestDiffMasksPasswords(t *testing.T) {
@@ -103,7 +105,7 @@ func TestDiffMasksPasswords(t *testing.T) {
 		"initial-cluster-token: \"etcd\"":                    "initial-cluster-token: \"etcd\"",
 		"bell \x1b[31m\a":                                    "bell ?[31m?",
 	} {
-		got := Diff("f", []byte(line+"\nx\n"), []byte(line+"\ny\n"))
+		got := diff.Masked("f", []byte(line+"\nx\n"), []byte(line+"\ny\n"))
 		require.Equal(t, "--- f\n+++ f\n@@ -1,2 +1,2 @@\n "+want+"\n-x\n+y\n", got)
 	}
 }
@@ -127,9 +129,9 @@ func TestDiffIsWhatPatchTakes(t *testing.T) {
 		path := filepath.Join(dir, "f")
 		require.NoError(t, os.WriteFile(path, []byte(c[0]), 0o600))
 		cmd := exec.Command("patch", "-s", "-o", path+".new", path)
-		cmd.Stdin = strings.NewReader(Diff("f", []byte(c[0]), []byte(c[1])))
+		cmd.Stdin = strings.NewReader(diff.Masked("f", []byte(c[0]), []byte(c[1])))
 		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%d: %s\n%s", i, out, Diff("f", []byte(c[0]), []byte(c[1])))
+		require.NoError(t, err, "%d: %s\n%s", i, out, diff.Masked("f", []byte(c[0]), []byte(c[1])))
 		got, _ := os.ReadFile(path + ".new")
 		require.Equal(t, c[1], string(got), "%d", i)
 	}

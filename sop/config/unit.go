@@ -21,12 +21,9 @@ type UnitSpec struct {
 	User     string
 
 	// ParseUnit also sets the following fields. Unit does not write them.
-	Type             string   // usually notify; systemd's default is simple
 	Args             []string // other etcd arguments, which override or supplement etcd.conf
 	Environment      []string // NAME=value
 	EnvironmentFiles []string // with their leading "-", if any
-	TimeoutStart     string   // TimeoutStartSec, "" for systemd's default of 90 s
-	Restart          string
 }
 
 // Unit returns the systemd unit as Pigsty 4.5 writes it.
@@ -108,16 +105,10 @@ func decodeUnit(text string) (UnitSpec, error) {
 			continue
 		}
 		switch s.Key {
-		case "Type":
-			u.Type = s.Value
 		case "User":
 			u.User = s.Value
 		case "WorkingDirectory":
 			u.DataDir = strings.ReplaceAll(s.Value, "%%", "%")
-		case "TimeoutStartSec", "TimeoutSec":
-			u.TimeoutStart = s.Value
-		case "Restart":
-			u.Restart = s.Value
 		case "EnvironmentFile":
 			if s.Value == "" {
 				u.EnvironmentFiles = nil
@@ -177,16 +168,14 @@ func Option(arg string) (name, value string, given bool) {
 	return strings.Cut(strings.TrimLeft(arg, "-"), "=")
 }
 
-// Options returns etcd's other arguments after systemd's variable expansion. The variables
-// come from the unit and from file, an environment file that overrides them. ${NAME} expands
-// to the exact value. $NAME as a separate word expands to the value split into words
-// (systemd.service(5), "Command lines").
-func (u UnitSpec) Options(file []byte) []string {
-	env := append(slices.Clone(u.Environment), Variables(file)...)
+// Options returns etcd's other arguments after systemd has expanded the variables of Environment.
+// ${NAME} expands to the exact value. $NAME as a separate word expands to the value split into
+// words (systemd.service(5), "Command lines").
+func (u UnitSpec) Options() []string {
 	var all []string
 	for _, arg := range u.Args {
 		if name, alone := strings.CutPrefix(arg, "$"); alone && !strings.HasPrefix(name, "{") {
-			value, _ := variableIn(env, name)
+			value, _ := variableIn(u.Environment, name)
 			words, err := unitsyntax.Words(value)
 			if err != nil {
 				words = strings.Fields(value)
@@ -195,7 +184,7 @@ func (u UnitSpec) Options(file []byte) []string {
 			continue
 		}
 		all = append(all, braced.ReplaceAllStringFunc(arg, func(name string) string {
-			value, _ := variableIn(env, name[2:len(name)-1])
+			value, _ := variableIn(u.Environment, name[2:len(name)-1])
 			return value
 		}))
 	}

@@ -15,12 +15,11 @@ func TestUnit(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, UnitSpec{
 		DataDir: "/data/etcd", ConfPath: ConfPath, Binary: BinaryPath, User: User,
-		Type: "notify", TimeoutStart: "60", Restart: "on-failure",
 	}, u)
 
-	u, err = ParseUnit(append(content, JoinDropIn()...))
+	u, err = ParseUnit(append(content, "[Service]\nUser=other\n"...))
 	require.NoError(t, err)
-	require.Equal(t, "infinity", u.TimeoutStart, "a drop-in counts when it comes later")
+	require.Equal(t, "other", u.User, "a drop-in counts when it comes later")
 }
 
 func TestUnitQuotesOddPaths(t *testing.T) {
@@ -35,8 +34,9 @@ func TestUnitQuotesOddPaths(t *testing.T) {
 func TestOptions(t *testing.T) {
 	u, err := ParseUnit([]byte("[Service]\nEnvironment=A=1 B=2\nEnvironment=MORE=\nExecStart=/usr/bin/etcd --a=${A}x --b ${B} $MORE $NOTHING ${NOTHING}\n"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"--a=1x", "--b", "2", ""}, u.Options(nil))
-	require.Equal(t, []string{"--a=1x", "--b", "3", "--name", "a b", "--c", ""}, u.Options([]byte("B=3\nMORE=\"--name 'a b' --c\"\n")), "a file stands above the unit")
+	require.Equal(t, []string{"--a=1x", "--b", "2", ""}, u.Options())
+	u.Environment = append(u.Environment, "B=3", "MORE=--name 'a b' --c")
+	require.Equal(t, []string{"--a=1x", "--b", "3", "--name", "a b", "--c", ""}, u.Options(), "the last assignment counts")
 }
 
 func TestParseUnitOfOthers(t *testing.T) {
@@ -59,7 +59,7 @@ TimeoutSec=90
 	require.NoError(t, err)
 	require.Equal(t, UnitSpec{
 		ConfPath: "/etc/etcd.yml", Binary: "/usr/local/bin/etcd", Args: []string{"--name", "a", "--data-dir", "/d d"},
-		Environment: []string{"ETCD_NAME=a b", "ETCD_DEBUG=1", "ETCD_X=y"}, EnvironmentFiles: []string{"-/etc/default/etcd"}, TimeoutStart: "90",
+		Environment: []string{"ETCD_NAME=a b", "ETCD_DEBUG=1", "ETCD_X=y"}, EnvironmentFiles: []string{"-/etc/default/etcd"},
 	}, u)
 
 	for content, why := range map[string]string{

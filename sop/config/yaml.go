@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/memo"
 )
 
@@ -139,7 +140,7 @@ func (d *document) find(path ...string) (p place, found bool) {
 		if i == len(path)-1 {
 			break
 		}
-		m = resolved(p.value)
+		m = WithoutAlias(p.value)
 		if m == nil || m.Kind != yaml.MappingNode {
 			return place{}, false
 		}
@@ -152,7 +153,7 @@ func (d *document) find(path ...string) (p place, found bool) {
 // in searches a mapping for a key, and then the mappings that are merged into it ("<<:
 // *name"). The first merged mapping with the key is used.
 func (p *place) in(m *yaml.Node, name string, seen map[*yaml.Node]bool) bool {
-	if m = resolved(m); m == nil || m.Kind != yaml.MappingNode || seen[m] {
+	if m = WithoutAlias(m); m == nil || m.Kind != yaml.MappingNode || seen[m] {
 		return false
 	}
 	seen[m] = true // a mapping may be merged into itself
@@ -164,7 +165,7 @@ func (p *place) in(m *yaml.Node, name string, seen map[*yaml.Node]bool) bool {
 			p.key, p.value = key, value
 			p.times++
 		case key.ShortTag() == "!!merge":
-			if from := resolved(value); from != nil && from.Kind == yaml.SequenceNode {
+			if from := WithoutAlias(value); from != nil && from.Kind == yaml.SequenceNode {
 				merged = append(merged, from.Content...)
 			} else {
 				merged = append(merged, value)
@@ -193,7 +194,7 @@ func (d *document) text(path ...string) (string, error) {
 	if !found || isNull(p.value) {
 		return "", nil
 	}
-	v := resolved(p.value)
+	v := WithoutAlias(p.value)
 	if v == nil || v.Kind != yaml.ScalarNode {
 		return "", fmt.Errorf("line %d: %s is not a single value", p.key.Line, strings.Join(path, "."))
 	}
@@ -208,7 +209,7 @@ func (d *document) number(path ...string) (int64, error) {
 		return 0, nil
 	}
 	var n int64
-	if v := resolved(p.value); v == nil || v.ShortTag() == "!!str" || v.Decode(&n) != nil {
+	if v := WithoutAlias(p.value); v == nil || v.ShortTag() == "!!str" || v.Decode(&n) != nil {
 		return 0, fmt.Errorf("line %d: %s is not a whole number", p.key.Line, strings.Join(path, "."))
 	}
 	return n, nil
@@ -221,11 +222,11 @@ func (d *document) list(path ...string) ([]string, error) {
 	if !found || isNull(p.value) {
 		return nil, nil
 	}
-	v := resolved(p.value)
+	v := WithoutAlias(p.value)
 	if v != nil && v.Kind == yaml.SequenceNode {
 		var items []string
 		for _, n := range v.Content {
-			if n = resolved(n); n == nil || n.Kind != yaml.ScalarNode {
+			if n = WithoutAlias(n); n == nil || n.Kind != yaml.ScalarNode {
 				return nil, fmt.Errorf("line %d: %s has an item that is not a single value", p.key.Line, strings.Join(path, "."))
 			}
 			items = append(items, n.Value)
@@ -236,10 +237,11 @@ func (d *document) list(path ...string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return splitList(s), nil
+	return textfmt.Items(s), nil
 }
 
-func resolved(n *yaml.Node) *yaml.Node {
+// WithoutAlias returns the node that an alias stands for, and any other node as it is.
+func WithoutAlias(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		return n.Alias
 	}
@@ -247,17 +249,6 @@ func resolved(n *yaml.Node) *yaml.Node {
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
-
-// splitList splits at commas and drops blanks and empty items.
-func splitList(s string) []string {
-	var items []string
-	for item := range strings.SplitSeq(s, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
-}
 
 // span returns the byte range of a scalar in the text, including quotes.
 func (d *document) span(n *yaml.Node) (start, end int, err error) {

@@ -58,7 +58,7 @@ func hasUnfinishedUpdates(v view.View) bool {
 	if r := v.Admin.Restoring; r != nil && !r.Done {
 		return true
 	}
-	isUnread := func(name string) bool { return !wasInspected(v, name) }
+	isUnread := func(name string) bool { return !v.Reaches(name) }
 	isDue := func(s plan.Step) bool { return s.Act != nil && s.Until(v) != nil }
 	return slices.ContainsFunc(plan.EndpointListHosts(v), isUnread) ||
 		slices.ContainsFunc(step.UpdateEndpoints(v, plan.EndpointChange{}).Steps(), isDue)

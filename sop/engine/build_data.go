@@ -8,11 +8,11 @@ import (
 	"path"
 	"path/filepath"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -25,7 +25,7 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Observer, v 
 	if err != nil {
 		return err
 	}
-	if sum, err := snapshotfile.FileSHA256(plain.From); err != nil {
+	if sum, err := localfile.SHA256(plain.From); err != nil {
 		return err
 	} else if sum != plain.SHA256 {
 		return fmt.Errorf("%s has changed since it was verified", a.Snapshot.From)
@@ -58,7 +58,7 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Observer, v 
 		if e.IsDir() {
 			return ApplyOnHost(ctx, s, a.Host, host.MakeDir{Path: to, Owner: "root", Group: "root", Mode: 0o700}, v)
 		}
-		sum, err := snapshotfile.FileSHA256(from)
+		sum, err := localfile.SHA256(from)
 		if err != nil {
 			return err
 		}

@@ -277,7 +277,7 @@ func isResumed(c statedir.Change, p plan.Procedure, v view.View, name string) bo
 		mayBeEnabled := auth == nil || auth.On
 		return clusterAnswers && mayBeEnabled
 	}
-	if !wasInspected(v, name) || memberIsGone(c, v) {
+	if !v.Reaches(name) || memberIsGone(c, v) {
 		return false
 	}
 	return c.Restarts || slices.ContainsFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Live })

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -109,7 +108,7 @@ func (cc clientChecker) probeBefore(ctx context.Context, v view.View, e effect) 
 // client that discovers the members uses a new port as soon as it is advertised.
 func afterChange(v view.View, p view.ClientProbe) view.ClientProbe {
 	in := view.InstallationOn(v, p.MemberHost)
-	advertisesWanted := slices.Contains(settings.Items(in.Next.Values["advertise-client-urls"]), in.Wanted.ClientURL)
+	advertisesWanted := slices.Contains(textfmt.Items(in.Next.Values["advertise-client-urls"]), in.Wanted.ClientURL)
 	if p.Discovers && p.Endpoint == in.ClientURL && advertisesWanted {
 		p.Endpoint = in.Wanted.ClientURL
 	}

@@ -123,11 +123,7 @@ func setPeerURL(ctx context.Context, s *observe.Connections, id uint64, url stri
 			return err
 		}
 	}
-	u, ok := c.(plan.PeerURLUpdater)
-	if !ok {
-		return errors.New("this connection to etcd cannot update members")
-	}
-	return u.UpdatePeerURL(ctx, id, url)
+	return c.UpdatePeerURL(ctx, id, url)
 }
 
 func defragmentMember(ctx context.Context, s *observe.Connections, a plan.DefragMember, v view.View) (string, error) {

@@ -7,9 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -31,7 +30,7 @@ func TestWhatGoesDownWithEtcd(t *testing.T) {
 			pl, got := initialPlanOf(g.T, v, all), silent
 			if objection(pl, v, safeguard.DependentUnits) != nil {
 				got = refused
-			} else if strings.Contains(strings.Join(advice.NoteStrings(pl.FollowUps()), ""), units[0].Name) {
+			} else if strings.Contains(strings.Join(textfmt.Strings(pl.FollowUps()), ""), units[0].Name) {
 				got = named
 			}
 			require.Equal(g.T, want, got, situation)
@@ -120,7 +119,7 @@ func TestOneRefusalHasTheEditsForAllHosts(t *testing.T) {
 		g.Waive = []string{safeguard.DependentUnits}
 		result, err := afterRestartOn(g, fake.Hosts[0], g.World.Machines[fake.Hosts[0]].RestartPostgres).Do(restart)
 		require.NoError(g.T, err, "the waiver has announced that")
-		require.Len(g.T, engine.PostgresChangesOf(result), 1)
+		require.Len(g.T, result.PostgresChanges, 1)
 	})
 }
 

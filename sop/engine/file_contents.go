@@ -97,9 +97,9 @@ func renderTarget(v view.View, a plan.CopyTarget) (host.WriteFile, error) {
 			a.Dir, a.Host)
 	}
 	of := plan.ScrapedMember(v, a.Member)
-	f := v.HostOrZero(a.Host).Facts.Files[plan.TargetPath(v, a.Dir, like)]
+	f := v.HostOrZero(a.Host).Facts.Files[plan.TargetPath(a.Dir, like)]
 	content, err := config.TargetLike(f.Content, like, of)
-	return step.WriteLike(f, plan.TargetPath(v, a.Dir, of), content), err
+	return step.WriteLike(f, plan.TargetPath(a.Dir, of), content), err
 }
 
 // renderRollback returns the action that writes the file with its old endpoints.

@@ -13,9 +13,6 @@ import (
 
 // A release without fences leaves a record on the admin host if its repair ends too early; see view.KeptKey.
 
-// LostRowsOf returns sentences about the rows that a promotion has lost after such a repair.
-func LostRowsOf(r Result) []string { return r.lostRows }
-
 // checkAbandonedKeys fails a repair if a replica that lacks rows was promoted after an earlier one had ended.
 func (pv *postgresVerdict) checkAbandonedKeys(ctx context.Context, v view.View) error {
 	var remaining []view.KeptKey

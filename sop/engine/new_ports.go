@@ -36,7 +36,7 @@ func joiningHosts(p plan.Procedure, v view.View) (names []string) {
 	pl, _ := p.Plan(v) // makePlan reports the error
 	for _, s := range pl.Steps() {
 		a, promotes := s.Act.(plan.Promote)
-		if promotes && wasInspected(v, a.Host) && s.Until(v) != nil {
+		if promotes && v.Reaches(a.Host) && s.Until(v) != nil {
 			names = append(names, a.Host)
 		}
 	}
@@ -86,7 +86,7 @@ func (w waiter) withFirewallAdvice(ctx context.Context, v view.View, name string
 	if refusal := w.refuseFirewalls(ctx, v, []string{name}); refusal != nil {
 		return fmt.Errorf("%w; %s; %s", failed, refusal.Found, plan.FormatText(v, refusal.Hint))
 	}
-	if v.Caller().Tunnel && !v.LookAt(name).Answers() { // SSH does not say why a connection fails
+	if v.Caller.Tunnel && !v.LookAt(name).Answers() { // SSH does not say why a connection fails
 		return fmt.Errorf("%w; a firewall may block %s", failed, v.ClientURL(name))
 	}
 	return failed

@@ -46,10 +46,7 @@ func addsLearner(s plan.Stage) bool {
 
 // hostsAfter returns the hosts of the inventory's group once a plan is done, in its order.
 func hostsAfter(pl plan.Plan, v view.View) []string {
-	var hosts []string
-	for _, h := range v.Wanted.Hosts {
-		hosts = append(hosts, h.Name)
-	}
+	hosts := v.Wanted.HostNames()
 	if len(hosts) == 0 {
 		return nil
 	}

@@ -100,10 +100,7 @@ func reloadRepair(ctx context.Context, s *observe.Observer, name string, v view.
 	ctx = context.WithoutCancel(ctx)                                                        // the reload may have used up the time
 	facts, _ := s.QueryHost(ctx, v, name, host.Question{Files: patroni.UnitFiles(h.Facts)}) // they are optional
 	facts.Units = h.Facts.Units
-	var places []string
-	for _, line := range patroni.ReloadLines(facts) {
-		places = append(places, line.String())
-	}
+	places := textfmt.Strings(patroni.ReloadLines(facts))
 	if len(places) == 0 {
 		places = []string{"ExecReload= in " + patroni.Unit}
 	}

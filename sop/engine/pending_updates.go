@@ -29,7 +29,7 @@ func recordPendingUpdates(s *observe.Observer, p plan.Procedure, v view.View) er
 	traits := plan.TraitsOf(p)
 	changes := traits.ChangesVoters(v)
 	for _, name := range plan.EndpointListHosts(v) {
-		isMissed := changes && !wasInspected(v, name)
+		isMissed := changes && !v.Reaches(name)
 		isLeftToUser := (changes || traits.RemovesHost) && NeedsManualEdit(v, name)
 		if isMissed || isLeftToUser {
 			pending = append(pending, name)
@@ -61,14 +61,8 @@ func PendingUpdates(v view.View) []string {
 			return true
 		}
 		isPending := func(s plan.Step) bool { return s.Host == name && s.Until(v) != nil }
-		return wasInspected(v, name) && !NeedsManualEdit(v, name) && !slices.ContainsFunc(steps, isPending)
+		return v.Reaches(name) && !NeedsManualEdit(v, name) && !slices.ContainsFunc(steps, isPending)
 	})
-}
-
-// wasInspected reports whether a View has the facts about a host.
-func wasInspected(v view.View, name string) bool {
-	h, isInView := v.Host(name)
-	return isInView && h.Reachable()
 }
 
 // NeedsManualEdit reports whether a host has a client's file that does not list the right members,

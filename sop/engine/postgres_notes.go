@@ -7,7 +7,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
-	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
@@ -63,9 +62,9 @@ func leaderlessClusters(v view.View) (names []string) {
 func replicaNotes(r Result) []advice.Note {
 	var down []string
 	for _, name := range plan.PostgresHosts(r.firstView) {
-		was := instanceIn(r.firstView, name)
+		was := step.InstanceOn(r.firstView, name)
 		isNamed := func(c health.PostgresChange) bool { return c.Host == name }
-		if !was.Runs() || was.IsPrimary() || slices.ContainsFunc(r.postgresChanges, isNamed) {
+		if !was.Runs() || was.IsPrimary() || slices.ContainsFunc(r.PostgresChanges, isNamed) {
 			continue
 		}
 		if now := r.View.PostgresStateOn(name); now.IsDown() || now.ReplacesData() {
@@ -85,7 +84,7 @@ func failedInstanceNotes(r Result) (notes []advice.Note) {
 	var failed, exited []string
 	for _, cluster := range leaderlessClusters(r.firstView) {
 		for _, pg := range r.View.Wanted.PostgresOf(cluster) {
-			i := instanceIn(r.View, pg.Host)
+			i := step.InstanceOn(r.View, pg.Host)
 			unit := r.View.HostOrZero(pg.Host).Facts.Units[i.Config.Unit]
 			switch {
 			case !i.PatroniIsOff() && i.State().Activity == activity.Failed:
@@ -109,11 +108,11 @@ func failedInstanceNotes(r Result) (notes []advice.Note) {
 // restartNotes name the scheduled restarts that have ended during a run. Patroni forgets one when it stops.
 func restartNotes(r Result) (notes []advice.Note) {
 	for _, name := range plan.PostgresHosts(r.firstView) {
-		was := instanceIn(r.firstView, name)
+		was := step.InstanceOn(r.firstView, name)
 		if !was.Status.Restart.IsAfter(r.View.Taken) {
 			continue
 		}
-		now := instanceIn(r.View, name)
+		now := step.InstanceOn(r.View, name)
 		isForgotten := now.Answers() && now.Status.Restart.At == ""
 		if isForgotten || now.Fence.Stopped {
 			again := show.Patroni{Host: name, Config: was.Config}.Ctl("restart", was.Name, "--scheduled", was.Status.Restart.At)
@@ -122,9 +121,4 @@ func restartNotes(r Result) (notes []advice.Note) {
 		}
 	}
 	return notes
-}
-
-func instanceIn(v view.View, name string) recovery.Instance {
-	h := v.HostOrZero(name)
-	return recovery.ReadInstance(v, h, h.ManagedPatroni())
 }

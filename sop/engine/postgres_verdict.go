@@ -28,7 +28,7 @@ func (e PostgresError) Unwrap() error { return e.Cause }
 type postgresVerdict struct {
 	waiter
 	plan     plan.Plan
-	lostRows []string // see LostRowsOf
+	lostRows []string // see Result.LostRows
 }
 
 // check gives the verdict on the PostgreSQL clusters that a run has acted on. After a change,

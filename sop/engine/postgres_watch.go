@@ -351,6 +351,3 @@ func (w *postgresWatch) warnOfChanges(changes ...health.PostgresChange) error {
 	}
 	return nil
 }
-
-// PostgresChangesOf returns the differences of which a run has warned.
-func PostgresChangesOf(r Result) []health.PostgresChange { return r.postgresChanges }

@@ -211,7 +211,7 @@ func TestWaivedStopIsOnlyAWarning(t *testing.T) {
 		})
 		result, err := afterStep(g, plan.StepStop, m.Name, m.RestartPostgres).Do(stop)
 		require.NoError(g.T, err)
-		require.Len(g.T, engine.PostgresChangesOf(result), 1)
+		require.Len(g.T, result.PostgresChanges, 1)
 	})
 }
 

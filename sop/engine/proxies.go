@@ -42,10 +42,7 @@ func finalClientAddresses(pl plan.Plan, v view.View) (addresses []string) {
 		}
 	}
 	if !changesMembers {
-		hosts = nil
-		for _, h := range v.Wanted.Hosts {
-			hosts = append(hosts, h.Name)
-		}
+		hosts = v.Wanted.HostNames()
 	}
 	slices.Sort(hosts)
 	for _, name := range hosts {

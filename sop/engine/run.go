@@ -72,7 +72,7 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 
 // do is a run from its beginning to its end.
 func (r *run) do(ctx context.Context) error {
-	defer func() { r.result.postgresChanges = r.postgres.warned }()
+	defer func() { r.result.PostgresChanges = r.postgres.warned }()
 	if err := r.observe(ctx, true); err != nil {
 		return err
 	}
@@ -326,7 +326,7 @@ func (r *run) giveVerdict(ctx context.Context) error {
 	r.view, ofClients = verdict.check(ctx, r.view)
 	ofKeys := verdict.checkAbandonedKeys(ctx, r.view)
 	r.result.View = r.view
-	r.result.lostRows = verdict.lostRows
+	r.result.LostRows = verdict.lostRows
 	return errors.Join(ofKeys, ofClients)
 }
 

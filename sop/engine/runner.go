@@ -56,10 +56,11 @@ type Result struct {
 	Patch   string    // diff for the inventory, if the user applies it
 	Took    time.Duration
 
-	postgresChanges []health.PostgresChange
-	firstView       view.View   // before the first plan
-	earlierSteps    []plan.Step // of the plans that have met a setback
-	lostRows        []string    // see LostRowsOf
+	PostgresChanges []health.PostgresChange // those of which the run has warned
+	EarlierSteps    []plan.Step             // of the plans that have met a setback
+	LostRows        []string                // sentences about what a promotion has lost; see view.KeptKey
+
+	firstView view.View // before the first plan
 }
 
 // ErrUndecided means that a change was sent and its outcome is unknown.
@@ -120,7 +121,7 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 		err := run.do(ctx)
 		first = cmp.Or(first, run)
 		run.result.firstView = first.result.firstView
-		run.result.earlierSteps = earlierSteps
+		run.result.EarlierSteps = earlierSteps
 		if errors.Is(err, errPlanAgain) {
 			earlierSteps = append(earlierSteps, run.plan.Steps()...)
 			continue

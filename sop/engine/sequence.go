@@ -252,8 +252,8 @@ func (p *partRunner) run(ctx context.Context, r *Runner, part plan.Procedure) (R
 	if !res.View.Taken.IsZero() {
 		whole.View = res.View
 	}
-	whole.postgresChanges = append(whole.postgresChanges, res.postgresChanges...)
-	whole.lostRows = append(whole.lostRows, res.lostRows...)
+	whole.PostgresChanges = append(whole.PostgresChanges, res.PostgresChanges...)
+	whole.LostRows = append(whole.LostRows, res.LostRows...)
 	return res, err
 }
 

@@ -35,9 +35,6 @@ func (r *run) planAgainOrFail(ctx context.Context, failed error) error {
 	return cmp.Or(r.warn(fmt.Sprintf("%s: %v", next, failed)), errPlanAgain)
 }
 
-// EarlierStepsOf returns the steps of the plans that a run had before its last one.
-func EarlierStepsOf(r Result) []plan.Step { return r.earlierSteps }
-
 func isSetback(err error) bool {
 	_, found := errors.AsType[setback](err)
 	return found

@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -172,17 +170,4 @@ func PruneSnapshots(s *observe.Observer, last int) error {
 		}
 	}
 	return nil
-}
-
-// FreeBytes returns the free space on the filesystem that holds a path, or would hold it.
-// It returns zero if that is unknown.
-func FreeBytes(path string) int64 {
-	var disk unix.Statfs_t
-	for unix.Statfs(path, &disk) != nil {
-		if path == filepath.Dir(path) {
-			return 0
-		}
-		path = filepath.Dir(path)
-	}
-	return int64(disk.Bavail) * int64(disk.Bsize)
 }

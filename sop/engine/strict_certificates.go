@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -113,18 +114,10 @@ func (f flawedCert) howToReplace(v view.View) advice.Text {
 			" -CA ca.crt -CAkey ca.key -days 365 -out %s", name+".csr", name+".crt")))
 }
 
-func describeFlawed(flawed []flawedCert) string {
-	var texts []string
-	for _, f := range flawed {
-		texts = append(texts, f.String())
-	}
-	return strings.Join(texts, "; ")
-}
-
 // withStrictCertWarning names the flawed certificates of a plan.
 func withStrictCertWarning(pl plan.Plan, v view.View) plan.Plan {
 	if flawed := flawedCerts(pl, v); len(flawed) > 0 {
-		note := advice.NewNote(describeFlawed(flawed) + ", so clients with OpenSSL's strict checks reject it, " +
+		note := advice.NewNote(strings.Join(textfmt.Strings(flawed), "; ") + ", so clients with OpenSSL's strict checks reject it, " +
 			"such as Patroni under Python 3.13 and later")
 		plan.Warn(&pl, v, note.Advise("; ").WithAdvice(flawed[0].howToReplace(v)))
 	}
@@ -151,7 +144,7 @@ func (cc clientChecker) patronisAcceptCerts(ctx context.Context, pl plan.Plan, v
 		}
 		refusals = append(refusals, &plan.Refusal{
 			Host:   hosts[i],
-			Found:  describeFlawed(flawed) + ", and " + verdict,
+			Found:  strings.Join(textfmt.Strings(flawed), "; ") + ", and " + verdict,
 			Needed: "certificates that pass OpenSSL's strict checks",
 			Hint:   flawed[0].howToReplace(v),
 		})

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/localfile"
 )
 
 // A Config is Ansible's configuration: an ansible.cfg, and the ANSIBLE_*
@@ -196,7 +198,7 @@ func (c *Config) Locate() ([]string, error) {
 	}
 	tried := []string{"pigsty.yml", c.expand("~/pigsty/pigsty.yml", ".")}
 	for _, path := range tried {
-		if exists(path) {
+		if localfile.Exists(path) {
 			return []string{absolute(path)}, nil
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/etcdrill/etcdrill/internal/localfile"
 )
 
 // readFile reads a regular file that is within the size limit.
@@ -28,11 +30,6 @@ func readFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %s is larger than %d MiB", errLimit, path, maxFileSize>>20)
 	}
 	return content, err
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 func isDir(path string) bool {
@@ -140,13 +137,13 @@ func (v *Inventory) Reload(ctx context.Context) (*Inventory, error) {
 // names the inventory and only the playbooks have a files/pki, that is used.
 func (v *Inventory) Dirs() (state, pki string) {
 	dir := filepath.Dir(v.Path)
-	if exists(filepath.Join(v.Path, ".etcdrill")) || exists(filepath.Join(v.Path, "files", "pki")) {
+	if localfile.Exists(filepath.Join(v.Path, ".etcdrill")) || localfile.Exists(filepath.Join(v.Path, "files", "pki")) {
 		dir = v.Path
 	}
 	state, pki = filepath.Join(dir, ".etcdrill"), filepath.Join(dir, "files", "pki")
 	named, _ := v.config.inventories()
-	if playbooks := v.config.playbookDir(); playbooks != "" && slices.Contains(named, v.Path) && !exists(pki) {
-		if theirs := filepath.Join(playbooks, "files", "pki"); exists(theirs) {
+	if playbooks := v.config.playbookDir(); playbooks != "" && slices.Contains(named, v.Path) && !localfile.Exists(pki) {
+		if theirs := filepath.Join(playbooks, "files", "pki"); localfile.Exists(theirs) {
 			pki = theirs
 		}
 	}

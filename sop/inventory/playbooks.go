@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/internal/localfile"
 )
 
 // playbookDir is the directory of the playbooks, whose group_vars and host_vars Ansible reads too:
@@ -20,7 +22,7 @@ func (c *Config) playbookDir() string {
 // playbooksBeside returns the directory of an ansible.cfg if it is that of the playbooks.
 func playbooksBeside(config string) string {
 	dir := filepath.Dir(config)
-	if exists(filepath.Join(dir, "etcd.yml")) && isDir(filepath.Join(dir, "roles")) || hasVarsDirs(dir) && hasPlaybook(dir) {
+	if localfile.Exists(filepath.Join(dir, "etcd.yml")) && isDir(filepath.Join(dir, "roles")) || hasVarsDirs(dir) && hasPlaybook(dir) {
 		return dir
 	}
 	return ""

@@ -175,7 +175,7 @@ func (s scalar) template() bool { return s.kind == text && !s.final && isTemplat
 // plain turns a node into a value of Host.Vars. A node that aliases or hosts
 // share is converted once.
 func (v *Inventory) plain(n *yaml.Node) any {
-	if n = resolve(n); n == nil {
+	if n = ResolveAlias(n); n == nil {
 		return nil
 	}
 	value, ok := v.plains[n]

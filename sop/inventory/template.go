@@ -96,7 +96,7 @@ type evaluation struct {
 }
 
 func (e *evaluation) node(n *yaml.Node, depth int) (*yaml.Node, *unresolved) {
-	n = resolve(n)
+	n = ResolveAlias(n)
 	if e.budget--; n == nil || depth > depthLimit {
 		return nil, &unresolved{why: fmt.Sprintf("refers to itself, or is nested more than %d levels deep", depthLimit), fix: "write the value itself", public: true}
 	}
@@ -236,7 +236,7 @@ func (e *evaluation) item(n *yaml.Node, step string) *yaml.Node {
 		key = strings.Trim(key[:len(key)-1], `'"`)
 	}
 	if i, err := strconv.Atoi(key); err == nil && n.Kind == yaml.SequenceNode && i >= 0 && i < len(n.Content) {
-		return resolve(n.Content[i])
+		return ResolveAlias(n.Content[i])
 	}
 	for _, p := range e.v.pairsOf(n) {
 		if p.name == key {

@@ -19,6 +19,14 @@ func (v *Inventory) NameOf(address string) string {
 	return address
 }
 
+// HostNames returns the names of the Hosts.
+func (g *Group) HostNames() (names []string) {
+	for _, h := range g.Hosts {
+		names = append(names, h.Name)
+	}
+	return names
+}
+
 // WithHosts returns a copy of the group that has other hosts. One that it loses remains a client, if it is one.
 func (g *Group) WithHosts(hosts []Host) *Group {
 	other := *g

@@ -159,7 +159,7 @@ type pair struct {
 // pairs returns the keys of a mapping as Ansible sees them. Merged keys come first. A
 // duplicate key has the later value and the earlier position.
 func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
-	n = resolve(n)
+	n = ResolveAlias(n)
 	if n == nil || n.Kind != yaml.MappingNode || depth > depthLimit {
 		return nil
 	}
@@ -169,7 +169,7 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 		if r.budget--; r.budget <= 0 {
 			return nil
 		}
-		key, value := resolve(n.Content[i]), n.Content[i+1]
+		key, value := ResolveAlias(n.Content[i]), n.Content[i+1]
 		if key == nil || key.Kind != yaml.ScalarNode {
 			r.defect(group, n.Content[i].Line, Fault, "a key that is not text", "give it a plain name")
 			continue
@@ -185,7 +185,7 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 			}
 			r.defect(group, key.Line, level, fmt.Sprintf("Ansible does not read the key %q as text", key.Value), "put it in quotes")
 		}
-		p := pair{key.Value, n.Content[i], resolve(value), n}
+		p := pair{key.Value, n.Content[i], ResolveAlias(value), n}
 		if p.value == nil {
 			r.defect(group, key.Line, Fault, fmt.Sprintf("the alias at %s refers to itself", key.Value), "write the value out")
 			continue
@@ -220,7 +220,7 @@ func (r *reader) pairs(group string, n *yaml.Node, depth int) []pair {
 // merge adds the pairs of a merge key. A later merge key overrides an earlier one. Within a
 // list, an earlier mapping overrides a later one.
 func (r *reader) merge(group string, merged []pair, value *yaml.Node, depth int) []pair {
-	value = resolve(value)
+	value = ResolveAlias(value)
 	if value == nil {
 		return merged
 	}
@@ -251,8 +251,8 @@ func isMerge(key *yaml.Node) bool {
 	return key.Value == "<<" && key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0
 }
 
-// resolve follows aliases. It returns nil if they do not end at a node.
-func resolve(n *yaml.Node) *yaml.Node {
+// ResolveAlias follows aliases. It returns nil if they do not end at a node.
+func ResolveAlias(n *yaml.Node) *yaml.Node {
 	for range depthLimit {
 		if n == nil || n.Kind != yaml.AliasNode {
 			return n

@@ -119,7 +119,7 @@ func (s *Observer) readLogOf(ctx context.Context, v view.View, c *copies.Copy) e
 	if c.Log = []datadir.Entries{datadir.Committed(log)}; c.Kind == copies.Directory {
 		c.Term, c.Last, c.Commit, c.Empty = log.Last.Term, log.Last.Index, log.Commit, datadir.Unused(log)
 		c.UnusedLog = c.Empty
-		removal := datadir.OwnRemoval(log)
+		removal := log.OwnRemoval
 		c.RaftSnapshot, c.Unreplayable, c.Removed = datadir.LastSnapshot(log), removal != 0, removal != 0 && removal <= log.Commit
 	}
 	if !v.Exists() {

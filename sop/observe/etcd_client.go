@@ -2,14 +2,10 @@ package observe
 
 import (
 	"context"
-	"crypto/tls"
 	"io"
-	"net"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 )
@@ -23,6 +19,7 @@ type Etcd interface {
 	AddLearner(ctx context.Context, peerURL string) (*pb.MemberAddResponse, error)
 	Promote(ctx context.Context, id uint64) error
 	Remove(ctx context.Context, id uint64) error
+	UpdatePeerURL(ctx context.Context, id uint64, url string) error
 	// MoveLeader must be sent to the leader.
 	MoveLeader(ctx context.Context, to uint64) error
 	// ClusterVersion is the version that the members agreed on, such as "3.6.0". It is
@@ -53,9 +50,9 @@ type Etcd interface {
 	Watchers(ctx context.Context) (int, error)
 	// Behind is how many of those watches are lagging.
 	Behind(ctx context.Context) (int, error)
-	// Fsync is a lower bound for the 99th percentile of its WAL fsync duration since it
-	// started, from its metrics; zero if it has made no fsync.
-	Fsync(ctx context.Context) (time.Duration, error)
+	// Health scrapes its metrics.
+	Health(ctx context.Context) (etcdclient.Health, error)
+	Ping(ctx context.Context) error
 	// Auth manages users and roles.
 	Auth() pb.AuthClient
 	// KV and Lease are used for the lock and the probes.
@@ -68,29 +65,21 @@ type Etcd interface {
 type Dialer func(ctx context.Context, endpoint string) (Etcd, error)
 
 // A Way is a dial function. The nil Way uses this machine's network.
-type Way func(ctx context.Context, address string) (net.Conn, error)
+type Way = etcdclient.DialFunc
 
 // DialMember connects to one member with etcd's client. cfg provides TLS, user and
 // password; DialMember sets the endpoints and the logger, and allows at least eight
 // seconds for a login.
 func DialMember(cfg clientv3.Config, endpoint string, way Way) (Etcd, error) {
-	return asEtcd(etcdclient.Dial(cfg, endpoint, etcdclient.DialFunc(way)))
+	return asEtcd(etcdclient.Dial(cfg, endpoint, way))
 }
 
 // An Access holds the network path and the credentials for connections to members.
-type Access struct {
-	// TLS finds the client certificate. It is called for each request until it returns one,
-	// because createCluster creates the CA.
-	TLS func() (*tls.Config, error)
-	// User and Password are used only if the cluster has authentication enabled.
-	User, Password string
-	Way            Way // nil uses this machine's network
-	Options        []grpc.DialOption
-}
+type Access etcdclient.Access
 
 // Dialer returns a Dialer that connects to each member separately.
 func (a Access) Dialer() Dialer {
-	dial := etcdclient.Access{TLS: a.TLS, User: a.User, Password: a.Password, Network: etcdclient.DialFunc(a.Way), Options: a.Options}.Dialer()
+	dial := etcdclient.Access(a).Dialer()
 	return func(ctx context.Context, endpoint string) (Etcd, error) { return asEtcd(dial(ctx, endpoint)) }
 }
 

@@ -12,18 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// A healthReporter is an Etcd that also reports the member's links and stalls.
-type healthReporter interface {
-	Health(ctx context.Context) (etcdclient.Health, error)
-	Ping(ctx context.Context) error
-}
-
 // ReadHealth scrapes a member's metrics. They are optional: status says if they are missing.
 func ReadHealth(ctx context.Context, c Etcd, l *view.Look) {
-	r, ok := c.(healthReporter)
-	if !ok {
-		l.Fsync, _ = c.Fsync(ctx)
-	} else if h, err := r.Health(ctx); err == nil {
+	if h, err := c.Health(ctx); err == nil {
 		l.Fsync = h.Fsync
 		l.ReportedHealth = &h
 	}
@@ -87,13 +78,12 @@ func (s *Observer) isOnlySlow(ctx context.Context, c Etcd, endpoint string) bool
 	}
 	pinging, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 	defer stop()
-	r, ok := c.(healthReporter)
-	if !ok || r.Ping(pinging) != nil {
+	if c.Ping(pinging) != nil {
 		return false
 	}
 	if loggedIn {
 		return true
 	}
-	h, _ := wait.WithTimeout(ctx, s.Deadlines[plan.Brief], r.Health)
+	h, _ := wait.WithTimeout(ctx, s.Deadlines[plan.Brief], c.Health)
 	return h.Stalls > 0
 }

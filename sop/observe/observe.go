@@ -56,7 +56,8 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 
 // newView returns a View that has only the state of the run.
 func (s *Observer) newView() view.View {
-	v := view.View{
+	return view.View{
+		Caller:            s.Caller,
 		Taken:             s.Now(),
 		WaivedSafeguards:  s.run.Waived,
 		Recovering:        s.run.Recovers,
@@ -71,7 +72,6 @@ func (s *Observer) newView() view.View {
 		Focus:             s.focus,
 		Derived:           new(view.Derivations),
 	}
-	return view.WithCaller(v, s.Caller)
 }
 
 func (o *observation) readAdminHost(ctx context.Context) error {

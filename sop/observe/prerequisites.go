@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -55,7 +56,7 @@ func prerequisitesOf(r *member.Reader) (p prerequisites) {
 }
 
 func logFiles(values settings.Values) []string {
-	return slices.DeleteFunc(settings.Items(values["log-outputs"]), func(output string) bool {
+	return slices.DeleteFunc(textfmt.Items(values["log-outputs"]), func(output string) bool {
 		return !path.IsAbs(output) || path.Dir(output) == "/dev"
 	})
 }

@@ -75,7 +75,7 @@ func (s *Observer) verifyWAL(ctx context.Context, v view.View, name string, whol
 		c.Unchecked = append(c.Unchecked, advice.NoteOn(name, "the WAL on %s was not verified: %s",
 			name, textfmt.FirstLine(err.Error())))
 	case damage != nil:
-		c.WALDamage = strings.TrimPrefix(damage.Error(), view.ErrLog.Error()+": ")
+		c.WALDamage = strings.TrimPrefix(damage.Error(), datadir.ErrLog.Error()+": ")
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -36,7 +36,7 @@ func TestRestartVerifiesTheSegmentsThatStatusLeavesOut(t *testing.T) {
 
 		r := report.ReportOf(g.Examine())
 		require.False(g.T, r.NeedsAction(), r.Text())
-		require.Contains(g.T, strings.Join(advice.NoteStrings(r.Unknown), "\n"), "1 older WAL segment on "+m.Name+" not verified; to verify the whole WAL:\n  etcdrill restart -plan -sudo")
+		require.Contains(g.T, strings.Join(textfmt.Strings(r.Unknown), "\n"), "1 older WAL segment on "+m.Name+" not verified; to verify the whole WAL:\n  etcdrill restart -plan -sudo")
 		plan, v, err := g.Operator().Runner.ExplainFully(context.Background(), procedure.Restart{Since: time.Now()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, plan.Text(v), "! member-data would refuse now")

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -74,8 +74,8 @@ func TestStatusWithoutRoot(t *testing.T) {
 		require.NoError(g.T, err)
 		r := report.ReportOf(v)
 		require.Empty(g.T, r.Findings)
-		require.Len(g.T, advice.NoteStrings(r.Unknown), 3)
-		require.Regexp(g.T, "^not known without root on 10.10.10.11: /data/etcd, /etc/etcd, /etc/etcd/ca.crt, /etc/etcd/etcd.conf, .*/etc/etcd/server.crt, /etc/etcd/server.key$", advice.NoteStrings(r.Unknown)[0])
+		require.Len(g.T, textfmt.Strings(r.Unknown), 3)
+		require.Regexp(g.T, "^not known without root on 10.10.10.11: /data/etcd, /etc/etcd, /etc/etcd/ca.crt, /etc/etcd/etcd.conf, .*/etc/etcd/server.crt, /etc/etcd/server.key$", textfmt.Strings(r.Unknown)[0])
 		require.False(g.T, r.NeedsAction(), r.Text())
 		require.Contains(g.T, r.Text(), "\n? not known without root on 10.10.10.11, 10.10.10.12, 10.10.10.13: ")
 		short := r.Format("PROD", false)
@@ -85,7 +85,7 @@ func TestStatusWithoutRoot(t *testing.T) {
 		v, err = g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(report.ReportOf(v).Findings, "\n"), "certificates: ")
-		require.Empty(g.T, advice.NoteStrings(report.ReportOf(v).Unknown))
+		require.Empty(g.T, textfmt.Strings(report.ReportOf(v).Unknown))
 	})
 }
 

@@ -151,7 +151,7 @@ func (c commandChecker) procedure(g *fake.Rig, p plan.Procedure) {
 
 // status checks the remedies, and that the text has the commands of the JSON.
 func (c commandChecker) status(v view.View) {
-	v = view.WithCaller(v, testCaller)
+	v.Caller = testCaller
 	printed := report.ReportFor(v, testCaller).Text()
 	assert.NotContains(c.t, printed, "\\\n", "a command is wrapped")
 	for _, d := range diagnose.ApplyRules(v) {

@@ -55,10 +55,10 @@ func (o Ending) ResolutionText() string { return o.text(plan.RefusalFormat{Omits
 func (o Ending) text(format plan.RefusalFormat) string {
 	var b strings.Builder
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
-	o.Result.View = view.WithCaller(o.Result.View, o.Caller)
+	o.Result.View.Caller = o.Caller
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
 	notes = append(notes, engine.PostgresNotesOf(o.Result)...)
-	for _, c := range engine.PostgresChangesOf(o.Result) {
+	for _, c := range o.Result.PostgresChanges {
 		notes = append(notes, advice.NoteOn(c.Host, "Warning: %s.", c.Text))
 	}
 	followUps := o.followUps()
@@ -158,7 +158,7 @@ func (o Ending) unseenFences(began plan.Plan) []step.PostgresProblem {
 	if !o.Result.Changed {
 		return nil
 	}
-	return step.UnseenFences(slices.Concat(engine.EarlierStepsOf(o.Result), began.Steps()), o.Result.View)
+	return step.UnseenFences(slices.Concat(o.Result.EarlierSteps, began.Steps()), o.Result.View)
 }
 
 // missingPrimariesText is for an etcd that accepts no writes. The line about safety is then only about etcd.
@@ -283,8 +283,8 @@ func (o Ending) safetyOfCluster(open []plan.Step) safety {
 	v, n := o.Result.View, o.Result.View.Votes()
 	down, risk, postgres := whyNotServing(v), cmp.Or(guard.DataRisk(v), guard.QuotaRisk(v)), o.postgresProblem()
 	switch {
-	case len(engine.LostRowsOf(o.Result)) > 0:
-		return notSafe(strings.Join(engine.LostRowsOf(o.Result), " "))
+	case len(o.Result.LostRows) > 0:
+		return notSafe(strings.Join(o.Result.LostRows, " "))
 	case errors.Is(o.Err, engine.ErrUndecided):
 		return notSafe("a change was sent, and it is not yet known whether it took effect.")
 	case down == "" && o.Err == nil && risk != "":
@@ -344,7 +344,7 @@ func (o Ending) safetyOfCluster(open []plan.Step) safety {
 
 // leavesPostgresDown reports whether an instance or a VIP has gone down during the run.
 func (o Ending) leavesPostgresDown() bool {
-	return slices.ContainsFunc(engine.PostgresChangesOf(o.Result), func(c health.PostgresChange) bool {
+	return slices.ContainsFunc(o.Result.PostgresChanges, func(c health.PostgresChange) bool {
 		return c.Kind == health.Stopped || c.Kind == health.Silent || c.Kind == health.VIPLost
 	})
 }

@@ -115,10 +115,7 @@ func (o Ending) membersToStart() (hosts []string) {
 	if p, is := plan.ProcedureAs[procedure.RepairMember](o.Procedure); is {
 		return p.Hosts
 	}
-	for _, h := range o.Result.View.Wanted.Hosts {
-		hosts = append(hosts, h.Name)
-	}
-	return hosts
+	return o.Result.View.Wanted.HostNames()
 }
 
 func (r responsibility) isEmpty() bool { return !r.allClusters && len(r.members)+len(r.clusters) == 0 }

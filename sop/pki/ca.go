@@ -87,9 +87,11 @@ func (p Pair) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, p.String())
 //
 // random provides the serial number. Go always generates keys from the system's random source,
 // whatever reader it is given.
-func NewCA(random io.Reader, now time.Time) (*CA, error) { return makeCA(random, now, CAName) }
+func NewCA(random io.Reader, now time.Time) (*CA, error) { return NewCANamed(random, now, CAName) }
 
-func makeCA(random io.Reader, now time.Time, name string) (*CA, error) {
+// NewCANamed is like NewCA, with a different common name. Two CAs with the same name can be
+// distinguished only by their keys, and not every program does that.
+func NewCANamed(random io.Reader, now time.Time, name string) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), random)
 	if err != nil {
 		return nil, fmt.Errorf("generate the CA's key: %w", err)

@@ -77,12 +77,6 @@ func loadIn(dir string) (*CA, error) {
 	return readCA(certPEM, keyPEM)
 }
 
-// NewCANamed is like NewCA, with a different common name. Two CAs with the same name can be
-// distinguished only by their keys, and not every program does that.
-func NewCANamed(random io.Reader, now time.Time, name string) (*CA, error) {
-	return makeCA(random, now, name)
-}
-
 // SaveNext atomically stores the new CA next to the current one. It returns ErrExists if a new
 // CA already exists.
 func (d Dir) SaveNext(ca *CA) error {

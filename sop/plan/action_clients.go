@@ -33,10 +33,10 @@ func (a CopyTarget) ByHand(v view.View) []string {
 	if !ok {
 		return nil
 	}
-	from := TargetPath(v, a.Dir, like)
+	from := TargetPath(a.Dir, like)
 	literal := strings.NewReplacer(`\`, `\\`, "/", `\/`, "&", `\&`, "[", `\[`, "*", `\*`, "^", `\^`, "$", `\$`).Replace
 	script := fmt.Sprintf("s/%s/%s/; s/%s/%s/g", literal(like.Name), literal(of.Name), literal(like.Host), literal(of.Host))
-	return []string{CommandOnHost(v, a.Host, shell.Sprintf("sed %s %s > %s", script, from, TargetPath(v, a.Dir, of)))}
+	return []string{CommandOnHost(v, a.Host, shell.Sprintf("sed %s %s > %s", script, from, TargetPath(a.Dir, of)))}
 }
 
 // ScrapedMember returns the Prometheus target for a host. It uses the name in the member list, or else
@@ -49,7 +49,7 @@ func ScrapedMember(v view.View, name string) config.Scraped {
 }
 
 // TargetPath returns the path of a member's Prometheus target file in dir.
-func TargetPath(v view.View, dir string, m config.Scraped) string {
+func TargetPath(dir string, m config.Scraped) string {
 	return path.Join(dir, m.Name+".yml")
 }
 
@@ -61,7 +61,7 @@ func TargetTemplateMember(v view.View, a CopyTarget) (config.Scraped, bool) {
 	}
 	for _, m := range v.Members {
 		s := ScrapedMember(v, v.HostOf(m))
-		f := facts.Files[TargetPath(v, a.Dir, s)]
+		f := facts.Files[TargetPath(a.Dir, s)]
 		if s.Host != a.Member && f.Exists && f.Problem == "" && config.TargetNames(f.Content, s) {
 			return s, true
 		}

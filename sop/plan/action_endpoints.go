@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/text/diff"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -65,7 +66,7 @@ func (a Refresh) Diff(v view.View) string {
 	if err != nil {
 		return ""
 	}
-	return config.Diff(RefreshPath(a), f.Content, after)
+	return diff.Masked(RefreshPath(a), f.Content, after)
 }
 
 // WantedEndpoints returns the endpoints that the file must list: all voters and no learners. Dead

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
@@ -129,9 +128,4 @@ func (a UpdatePeerURL) String() string {
 // ByHand implements Act.
 func (a UpdatePeerURL) ByHand(view.View) []string {
 	return []string{"etcdctl member update " + view.ID(a.ID) + " " + advice.QuoteArgument("--peer-urls="+a.URL)}
-}
-
-// A PeerURLUpdater is an Etcd that can change a member's peer URL.
-type PeerURLUpdater interface {
-	UpdatePeerURL(ctx context.Context, id uint64, url string) error
 }

@@ -52,17 +52,17 @@ func FormatCommand(c advice.Caller, v view.View, a advice.Command) string {
 // CommandLine returns a command for a text that has to be a string, such as an error. The
 // command is complete, and is printed on a line of its own.
 func CommandLine(v view.View, a advice.Command) string {
-	return textfmt.OwnLine(FormatCommand(v.Caller(), v, a))
+	return textfmt.OwnLine(FormatCommand(v.Caller, v, a))
 }
 
 // FormatText is CommandLine for prose with commands in it.
 func FormatText(v view.View, t advice.Text) string {
-	return t.Lines(func(a advice.Command) string { return FormatCommand(v.Caller(), v, a) })
+	return t.Lines(func(a advice.Command) string { return FormatCommand(v.Caller, v, a) })
 }
 
 // WriteNotes makes the commands in some notes complete, so that they can be printed.
 func WriteNotes(v view.View, notes ...advice.Note) []advice.Note {
-	return advice.WriteNotes(notes, func(a advice.Command) string { return FormatCommand(v.Caller(), v, a) })
+	return advice.WriteNotes(notes, func(a advice.Command) string { return FormatCommand(v.Caller, v, a) })
 }
 
 // FormatNotes groups equal notes, and returns the text of each group.

@@ -101,7 +101,7 @@ type Consent struct {
 func (c *Consent) Show(lines ...string) { c.Shown = slices.Concat(c.Shown, advice.NewNotes(lines...)) }
 
 // Lines returns the text of what is shown.
-func (c Consent) Lines() []string { return advice.NoteStrings(c.Shown) }
+func (c Consent) Lines() []string { return textfmt.Strings(c.Shown) }
 
 // ConsentFor describes the affected data for the user to confirm. The confirmation code is the ID
 // of the existing cluster, read from its members or from the WALs on disk.

@@ -63,12 +63,6 @@ func Digest(text string) string {
 	return hex.EncodeToString(sum[:6])
 }
 
-// WithGeneratedContent marks a step that writes a file whose content differs in each run.
-func WithGeneratedContent(s Step) Step {
-	s.HasGeneratedContent = true
-	return s
-}
-
 func writeStep(w io.Writer, s Step, v view.View) {
 	name := string(s.ID)
 	if !s.ID.Known() { // only the title describes a user's own step

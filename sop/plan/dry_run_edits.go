@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -81,7 +80,7 @@ func (r *editReader) exists(name, path string) bool {
 }
 
 func editBetween(path string, before, after []byte) fileEdit {
-	return fileEdit{path: path, changes: diff.Brief(config.Diff(path, before, after))}
+	return fileEdit{path: path, changes: diff.Brief(diff.Masked(path, before, after))}
 }
 
 func (r *editReader) endpointEdit(a Refresh) fileEdit {
@@ -159,7 +158,7 @@ func settingsEdit(path string, before, after settings.Values) fileEdit {
 	}
 	var details strings.Builder
 	for _, name := range settings.Values(view.MergeFacts(before, after)).Names() {
-		_, hunk, _ := strings.Cut(config.Diff(path, line(before, name), line(after, name)), " @@\n")
+		_, hunk, _ := strings.Cut(diff.Masked(path, line(before, name), line(after, name)), " @@\n")
 		details.WriteString(hunk)
 	}
 	return fileEdit{path: path, changes: diff.Brief(details.String()), details: details.String()}

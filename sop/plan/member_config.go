@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -62,7 +63,7 @@ func ConfigWithSettings(v view.View, a Install, values settings.Values) config.M
 	m := config.Member{
 		Name: v.MemberName(a.Host), DataDir: spec.DataDir, WALDir: WALDirFor(v, spec), Token: a.Token, State: a.State,
 		PeerURL: v.PeerURL(a.Host), ClientURL: v.ClientURL(a.Host),
-		ListenPeer: settings.Items(take("listen-peer-urls")), ListenClient: settings.Items(take("listen-client-urls")),
+		ListenPeer: textfmt.Items(take("listen-peer-urls")), ListenClient: textfmt.Items(take("listen-client-urls")),
 		ElectionMs: int(number(ElectionSetting)), HeartbeatMs: int(number(HeartbeatSetting)), QuotaBytes: number(QuotaSetting),
 		CompactionMode: take("auto-compaction-mode"), CompactionRetention: take("auto-compaction-retention"), CAFile: take(ClientCASetting),
 	}
@@ -129,12 +130,7 @@ func WALDirFor(v view.View, spec inventory.Host) string {
 }
 
 // quotaOrDefault returns n, or etcd's default quota of 2 GiB if n is 0.
-func quotaOrDefault(n int64) int64 {
-	if n == 0 {
-		return 2 << 30
-	}
-	return n
-}
+func quotaOrDefault(n int64) int64 { return cmp.Or(n, 2<<30) }
 
 // separatePairSettings returns the settings for a host's separate pairs: those that etcdrill
 // issues, and those in model that the host has already. Another member's key is never copied.

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -38,7 +39,7 @@ func OnlyWarning(v view.View, notes ...advice.Note) (p Plan) {
 }
 
 // WarningTexts returns the text of each of the Warnings.
-func (p Plan) WarningTexts() []string { return advice.NoteStrings(p.Warnings) }
+func (p Plan) WarningTexts() []string { return textfmt.Strings(p.Warnings) }
 
 // FollowUps returns the notes that WarnOfFollowUp has added.
 func (p Plan) FollowUps() []advice.Note {
@@ -67,4 +68,4 @@ func SummarizeRoutine(p Plan) Plan {
 }
 
 // SummarizedWarnings returns the warnings that SummarizeRoutine has replaced.
-func (p Plan) SummarizedWarnings() []string { return advice.NoteStrings(p.summarized) }
+func (p Plan) SummarizedWarnings() []string { return textfmt.Strings(p.summarized) }

@@ -12,7 +12,7 @@ import (
 
 func TestWarningsAreFilledFromNotes(t *testing.T) {
 	t.Parallel()
-	v := view.WithCaller(view.View{}, advice.Caller{Prefix: "mage "})
+	v := view.View{Caller: advice.Caller{Prefix: "mage "}}
 	down := func(host string) advice.Note {
 		return advice.NoteOn(host, "etcd on %s is down", host).Advise("; run %s", advice.Run(advice.TargetStartMember, host))
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
@@ -254,7 +255,7 @@ func shortHostname(v view.View, name string) string {
 
 // ForeignAddress returns an address in URLs to listen on that a host is not known to have.
 func ForeignAddress(v view.View, name, urls string) string {
-	for _, u := range settings.Items(urls) {
+	for _, u := range textfmt.Items(urls) {
 		address := view.HostOfURL(u)
 		if ip, err := netip.ParseAddr(address); err == nil && !hostlocal.Is(address) && !ip.IsUnspecified() && withPlaceholders(v, name, address) == address {
 			return address

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -78,7 +79,7 @@ func CarrySettings(v view.View, name string, members []MemberConfig) CarriedSett
 			c.Values[key] = withoutDuplicates(own[key])
 		}
 	}
-	if urls := own["advertise-client-urls"]; slices.Contains(settings.Items(urls), v.ClientURL(name)) && ForeignAddress(v, name, urls) == "" && (len(members) > 1 || c.From[0] == name) {
+	if urls := own["advertise-client-urls"]; slices.Contains(textfmt.Items(urls), v.ClientURL(name)) && ForeignAddress(v, name, urls) == "" && (len(members) > 1 || c.From[0] == name) {
 		c.Values["advertise-client-urls"] = withoutDuplicates(urls)
 	}
 	if id := own["distributed-tracing-instance-id"]; id != "" {
@@ -102,7 +103,7 @@ func allDisableProxy(members []MemberConfig) bool {
 // withoutDuplicates is for a list in which a sibling's several addresses have become one.
 func withoutDuplicates(list string) string {
 	var all []string
-	for _, item := range settings.Items(list) {
+	for _, item := range textfmt.Items(list) {
 		if !slices.Contains(all, item) {
 			all = append(all, item)
 		}
@@ -114,7 +115,7 @@ func withoutDuplicates(list string) string {
 func listensOn(urls, advertised string) bool {
 	scheme, _, _ := strings.Cut(advertised, "://")
 	port := advertised[max(0, strings.LastIndex(advertised, ":")):]
-	return slices.ContainsFunc(settings.Items(urls), func(u string) bool {
+	return slices.ContainsFunc(textfmt.Items(urls), func(u string) bool {
 		return u == advertised || u == scheme+"://0.0.0.0"+port || u == scheme+"://[::]"+port
 	})
 }

@@ -119,7 +119,7 @@ func (p AddMember) safeguards(v view.View, endpoints step.EndpointUpdate) []plan
 		needs = append(needs, guard.CanPromote(h))
 	}
 	needs = slices.Concat(needs, step.EndpointHostsReachable(v, append(hostsToSkip(v), h)...), endpoints.Needs)
-	if !hasMember(v, h) { // refuse before etcd is installed if the member cannot be added
+	if !plan.IsMemberHost(v, h) { // refuse before etcd is installed if the member cannot be added
 		needs = append(needs, guard.EveryVoterAnswers())
 	}
 	return needs
@@ -174,7 +174,7 @@ func (p AddMember) warnings(v view.View, endpoints step.EndpointUpdate) []advice
 
 // warnOfEvenSize asks for another member if the new one makes the number of voters even.
 func (p AddMember) warnOfEvenSize(pl *plan.Plan, v view.View) {
-	isCounted := hasMember(v, p.Host) && len(v.Learners()) == 0
+	isCounted := plan.IsMemberHost(v, p.Host) && len(v.Learners()) == 0
 	switch voters := len(v.Voters()); {
 	case isCounted:
 	case voters == 1:

@@ -46,7 +46,7 @@ func (p Compact) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
-	needs := clusterServes(noAlarmButNoSpace(), p.revisionExists(), guard.SameHash(), guard.VotersKeepUp())
+	needs := guard.ClusterServes(noAlarmButNoSpace(), p.revisionExists(), guard.SameHash(), guard.VotersKeepUp())
 	pl := plan.Plan{Needs: needs}
 	if p.Revision < 1 {
 		plan.Warn(&pl, v, advice.Notef("the current revision is %d, so there is no older history to compact", v.Revision()))

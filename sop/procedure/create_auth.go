@@ -2,7 +2,6 @@ package procedure
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
@@ -44,16 +43,9 @@ func isLostCluster(v view.View) bool {
 
 // rootPasswordForCreate is rootPasswordGiven, which also says how to do without authentication.
 func rootPasswordForCreate() plan.Safeguard {
-	s := rootPasswordGiven()
-	isGiven := s.Holds
-	s.Holds = func(v view.View) error {
-		err := isGiven(v)
-		if r, refused := errors.AsType[*plan.Refusal](err); refused {
-			r.Hint = advice.Say(guard.CredentialsHint(v) + "; for a cluster without authentication, use -auth=false")
-		}
-		return err
-	}
-	return s
+	return rewordRefusal(rootPasswordGiven(), func(v view.View, r *plan.Refusal) {
+		r.Hint = advice.Say(guard.CredentialsHint(v) + "; for a cluster without authentication, use -auth=false")
+	})
 }
 
 // authStages enable authentication in a new cluster, once formed holds. getsUsers is set if the

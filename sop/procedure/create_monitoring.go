@@ -24,7 +24,7 @@ func monitoringTargetSteps(v view.View) []plan.Step {
 			for _, h := range v.Wanted.Hosts {
 				m := config.Scraped{Name: v.MemberName(h.Name), Host: h.Name}
 				a := host.WriteFile{
-					Path:    plan.TargetPath(v, dir, m),
+					Path:    plan.TargetPath(dir, m),
 					Content: config.Target(m, v.Wanted.Cluster, view.WithoutScheme(v.ClientURL(h.Name))),
 					Owner:   d.Owner,
 					Group:   d.Group,

@@ -40,7 +40,7 @@ func mustVacate(v view.View, h string) bool {
 	facts, dir := v.HostOrZero(h).Facts, v.Spec(h).DataDir
 	unit := facts.Units[v.UnitName(h)]
 	isBlank := len(guard.DirEntries(facts.Dirs[dir])) == 0
-	startsAtBoot := unit.Enabled == "enabled" && !hasMember(v, h)
+	startsAtBoot := unit.Enabled == "enabled" && !plan.IsMemberHost(v, h)
 	hasTheUnit := unit.Runs() || startsAtBoot
 	isElsewhere := v.HasUnusedCluster(h) && isBlank
 	runsElsewhere := isElsewhere && hasTheUnit

@@ -60,7 +60,7 @@ func (p Defragment) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
-	pl := plan.Plan{Needs: clusterServes(
+	pl := plan.Plan{Needs: guard.ClusterServes(
 		guard.NothingPending(),
 		guard.InventoryAgrees(),
 		noAlarmButNoSpace(),

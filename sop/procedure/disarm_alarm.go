@@ -35,7 +35,7 @@ func (p DisarmAlarm) Plan(v view.View) (plan.Plan, error) {
 		steps = append(steps, disarmStep(v, a))
 	}
 	return step.UnlessDone(plan.Plan{
-		Needs: clusterServes(guard.EveryVoterAnswers(), alarmCausesGone()),
+		Needs: guard.ClusterServes(guard.EveryVoterAnswers(), alarmCausesGone()),
 		// A member that does not answer may have an alarm that no other member reports.
 		Reached: []plan.Safeguard{guard.CredentialsValid(), guard.QuorumHolds()},
 		Stages:  stageIfAny("disarm", steps...),

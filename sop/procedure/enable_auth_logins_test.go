@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -98,7 +98,7 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 		require.Equal(t, after, g.Content(primary, config.PatroniPath))
 		require.Equal(t, fs.FileMode(0o750), open.Files[config.PatroniPath].Mode)
 		require.Equal(t, []string{primary}, g.Bearers())
-		followUps := strings.Join(advice.NoteStrings(res.Plan.FollowUps()), "\n")
+		followUps := strings.Join(textfmt.Strings(res.Plan.FollowUps()), "\n")
 		require.Contains(t, followUps, "pg_etcd_password")
 		require.Contains(t, followUps, "patronictl on "+fake.InfraHost)
 
@@ -192,7 +192,7 @@ func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
 		res := g.MustAs(g.AsRoot(), procedure.EnableAuth{})
 		require.Equal(t, newPassword, g.Etcd().Users["chosen"].Password)
 		require.Contains(t, m.Text(file), newPassword)
-		require.NotContains(t, strings.Join(advice.NoteStrings(res.Plan.FollowUps()), "\n"), "patronictl")
+		require.NotContains(t, strings.Join(textfmt.Strings(res.Plan.FollowUps()), "\n"), "patronictl")
 	})
 }
 

@@ -3,6 +3,7 @@ package procedure
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -20,8 +21,8 @@ func giveUpCommand(p plan.Procedure, v view.View, named, dead []string) advice.C
 	if !first.Calls(advice.TargetMigrate) {
 		return first
 	}
-	others := without(voterHosts(v), named) // somebody may have added a voter by hand since
-	hosts := without(slices.Concat(votersAfter(first), others), dead)
+	others := textfmt.Without(voterHosts(v), named) // somebody may have added a voter by hand since
+	hosts := textfmt.Without(slices.Concat(votersAfter(first), others), dead)
 	return migrateTo(hosts).WithWaivers(GiveUpReason, first.WaiversOf...)
 }
 
@@ -51,7 +52,7 @@ func isListedInAdvance(v view.View, h string) bool {
 		return false
 	}
 	_, addedHere := v.Admin.Added[h]
-	return !addedHere || !hasMember(v, h)
+	return !addedHere || !plan.IsMemberHost(v, h)
 }
 
 // givenUpRun returns the unfinished run that a migration gives up, if the user had listed some of that run's hosts
@@ -62,7 +63,7 @@ func (p Migrate) givenUpRun(v view.View) (view.UnfinishedRun, bool) {
 		run = *run.Previous
 	}
 	back := run.GiveUpCommand()
-	keepsItsVoters := len(without(votersAfter(back), p.Hosts)) == 0
+	keepsItsVoters := len(textfmt.Without(votersAfter(back), p.Hosts)) == 0
 	return run, keepsItsVoters && slices.Contains(back.WaiversOf, safeguard.InventoryAgrees)
 }
 
@@ -70,7 +71,7 @@ func (p Migrate) givenUpRun(v view.View) (view.UnfinishedRun, bool) {
 // written, and does not clear the hosts on which the run has added no member.
 func (r *Relocation) undoOnly(run view.UnfinishedRun) {
 	written := slices.Concat(run.Listed, run.Removed)
-	r.keptEntries = without(slices.Concat(r.Leaving, r.removedFirst(), r.leftovers), written)
+	r.keptEntries = textfmt.Without(slices.Concat(r.Leaving, r.removedFirst(), r.leftovers), written)
 	r.leftovers = slices.DeleteFunc(r.leftovers, func(h string) bool {
 		return !slices.Contains(run.Added, h) && !slices.Contains(written, h)
 	})
@@ -81,9 +82,4 @@ func voterHosts(v view.View) (hosts []string) {
 		hosts = append(hosts, v.HostOf(m))
 	}
 	return hosts
-}
-
-// without returns the hosts that are not among the others.
-func without(hosts, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(others, h) })
 }

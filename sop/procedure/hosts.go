@@ -10,18 +10,6 @@ func inInventory(v view.View, h string) bool {
 	return found
 }
 
-// hasMember reports whether the member list has a member at a host's peer URL.
-func hasMember(v view.View, h string) bool {
-	_, listed := v.At(h)
-	return listed
-}
-
-// isReachable reports whether a host was observed and could be reached.
-func isReachable(v view.View, h string) bool {
-	hv, observed := v.Host(h)
-	return observed && hv.Reachable()
-}
-
 // hadMember reports whether a host without a member had one, or was about to get one, according
 // to this admin host's journals or to the data on the host.
 func hadMember(v view.View, name string) bool {

@@ -68,16 +68,14 @@ func (p Migrate) precheck(v view.View) error {
 	if validateTargets(p.Hosts) != nil || !v.Exists() || p.wasStartedHere(v) || p.leadsBack(v) {
 		return nil
 	}
-	var voters, wanted []string
+	var voters []string
 	for _, m := range v.Members {
 		if m.Learner {
 			return nil // a learner must still be removed or promoted
 		}
 		voters = append(voters, v.HostOf(m))
 	}
-	for _, h := range v.Wanted.Hosts {
-		wanted = append(wanted, h.Name)
-	}
+	wanted := v.Wanted.HostNames()
 	addedElsewhere := func(h string) bool { return addedByAnotherAdminHost(v, h) }
 	isComplete := textfmt.SameItems(voters, p.Hosts) && textfmt.SameItems(voters, wanted)
 	if !isComplete || slices.ContainsFunc(voters, addedElsewhere) {

@@ -257,7 +257,7 @@ func (p *relocationPlanner) finishInterruptedRun() {
 		p.updateEndpoints("update the endpoint lists", "", plan.EndpointChange{Without: p.removedFirst()})
 	}
 	for _, h := range p.Targets {
-		if !slices.Contains(p.Joining, h) && isReachable(p.v, h) {
+		if !slices.Contains(p.Joining, h) && p.v.Reaches(h) {
 			p.addStage("finish", h, append(removeJoinDropIn(p.v, h), addToInventory(h))...)
 		}
 	}
@@ -281,7 +281,7 @@ func (p *relocationPlanner) updateEndpoints(title, subject string, change plan.E
 
 // retireHost cleans up after the removal of the member on a host.
 func (p *relocationPlanner) retireHost(h string) {
-	if isReachable(p.v, h) {
+	if p.v.Reaches(h) {
 		p.setDataAside(h)
 	} else {
 		warnOfUnreachableHost(&p.pl, p.v, h)

@@ -65,7 +65,7 @@ func newRelocation(v view.View, targets []string, stamp string, corrupt ...strin
 		}
 	}
 	for _, h := range targets {
-		if hasMember(v, h) {
+		if plan.IsMemberHost(v, h) {
 			continue
 		}
 		r.Joining = append(r.Joining, h)
@@ -74,7 +74,7 @@ func newRelocation(v view.View, targets []string, stamp string, corrupt ...strin
 		}
 	}
 	for _, h := range v.Wanted.Hosts {
-		if !hasMember(v, h.Name) && !slices.Contains(targets, h.Name) && hadMember(v, h.Name) {
+		if !plan.IsMemberHost(v, h.Name) && !slices.Contains(targets, h.Name) && hadMember(v, h.Name) {
 			r.leftovers = append(r.leftovers, h.Name)
 		}
 	}

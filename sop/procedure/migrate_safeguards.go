@@ -33,7 +33,7 @@ func (r Relocation) safeguards(v view.View, common []plan.Safeguard) []plan.Safe
 		needs = append(needs, guard.CanRemove(m.ID), unreachableForPeers(h))
 	}
 	for _, h := range slices.Concat(r.Leaving, r.removedFirst(), r.leftovers, r.withOldData) {
-		if !hasMember(v, h) {
+		if !plan.IsMemberHost(v, h) {
 			needs = append(needs, guard.NoMemberOnHost(h))
 		}
 	}

@@ -49,7 +49,7 @@ func (p MoveLeadership) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	return step.UnlessDone(plan.Plan{
-		Needs:  clusterServes(guard.VotersKeepUp()),
+		Needs:  guard.ClusterServes(guard.VotersKeepUp()),
 		Stages: []plan.Stage{stage("transfer the leadership", p.transfer(v))},
 	}, v), nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -35,7 +35,7 @@ func observedAsAutobase(g *fake.Rig, p plan.Procedure) view.View {
 func followUpsOf(g *fake.Rig, p plan.Procedure, v view.View) (plan.Plan, string) {
 	pl, err := engine.InitialPlan(p, v)
 	require.NoError(g.T, err)
-	return pl, strings.Join(advice.NoteStrings(pl.FollowUps()), "\n")
+	return pl, strings.Join(textfmt.Strings(pl.FollowUps()), "\n")
 }
 
 func undoneTexts(v view.View) (text string) {
@@ -151,7 +151,7 @@ func TestBinaryThatAPackageOwns(t *testing.T) {
 
 		g.Ask(strings.ReplaceAll(g.Binary("3.6.16"), "        ", ""))
 		const danger = "belongs to the package etcd-server 1:3.6.5-2"
-		followUps := advice.NoteStrings(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan.FollowUps())
+		followUps := textfmt.Strings(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan.FollowUps())
 		require.Contains(g.T, strings.Join(followUps, "\n"), danger)
 		require.Contains(g.T, statusMessages(g), danger)
 	})
@@ -164,7 +164,7 @@ func TestPlaybookBeforeTheMove(t *testing.T) {
 		require.Contains(g.T, statusMessages(g), danger)
 		pl := g.Must(fake.RollOut()).Plan
 		require.Contains(g.T, strings.Join(pl.WarningTexts(), "\n"), danger)
-		require.Empty(g.T, advice.NoteStrings(pl.FollowUps()), "the danger ends with the move")
+		require.Empty(g.T, textfmt.Strings(pl.FollowUps()), "the danger ends with the move")
 		require.NotContains(g.T, statusMessages(g), danger)
 	})
 }

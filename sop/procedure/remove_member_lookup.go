@@ -41,7 +41,7 @@ func Removal(ctx context.Context, observe Observer, history journal.History, wor
 	switch {
 	case !found:
 		return RemovalOf(v, word, stamp), nil
-	case last.Interrupted && !hasMember(v, last.Host):
+	case last.Interrupted && !plan.IsMemberHost(v, last.Host):
 		return RemoveMember{Host: last.Host, Stamp: stamp}, nil
 	}
 	return removeStray{argument: word, id: last.ID, rerun: true}, nil
@@ -56,7 +56,7 @@ func RemovalOf(v view.View, word, stamp string) plan.Procedure {
 		return RemoveMember{Host: word, Stamp: stamp}
 	}
 	matches := MembersMatching(v, word)
-	isMemberHost := hasMember(v, word)
+	isMemberHost := plan.IsMemberHost(v, word)
 	switch {
 	case len(matches) > 1:
 		return removeStray{argument: word}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -58,7 +59,7 @@ func correctURLs(v view.View, s view.MemberState) settings.Values {
 	}
 	if old := formerPeerURL(v, s); old != "" && len(values) > 0 {
 		name := cmp.Or(s.Member.Name, v.MemberName(s.Host))
-		peers := settings.Items(view.InstallationOn(v, s.Host).Next.Values["initial-cluster"])
+		peers := textfmt.Items(view.InstallationOn(v, s.Host).Next.Values["initial-cluster"])
 		if own := slices.Index(peers, name+"="+old); own >= 0 {
 			peers[own] = name + "=" + v.PeerURL(s.Host)
 			values["initial-cluster"] = strings.Join(peers, ",")

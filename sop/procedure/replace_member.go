@@ -59,7 +59,7 @@ func (p ReplaceMember) precheck(v view.View) error {
 	}
 	m, listed := v.At(p.New)
 	newIsKnownVoter := listed && !m.Learner && inInventory(v, p.New)
-	switch oldIsMember := hasMember(v, p.Old); {
+	switch oldIsMember := plan.IsMemberHost(v, p.Old); {
 	case oldIsMember && newIsKnownVoter:
 		return refuseExistingVoter(p.New, m, advice.Say("to remove the old member: %s", advice.RemoveMember(p.Old)))
 	case !oldIsMember && !inInventory(v, p.Old) && !hadMember(v, p.Old):
@@ -149,7 +149,7 @@ func (p ReplaceMember) relocation(v view.View) Relocation {
 // clusterSafeguards returns guard.ClusterSafeguards, adjusted for an old member that is corrupt or gone.
 func (p ReplaceMember) clusterSafeguards(v view.View, r Relocation) []plan.Safeguard {
 	needs := guard.ClusterSafeguards(p.Old, p.New)
-	isRemoved := !hasMember(v, p.Old)
+	isRemoved := !plan.IsMemberHost(v, p.Old)
 	if isCorrupt(v, p.Old) || isRemoved { // a removed member responds for another second, with its wrong hash
 		needs = replaceSafeguards(needs, sameHashExcept(p.Old))
 	}

@@ -68,7 +68,8 @@ func handRolloutOn(v view.View, h string, restore view.Restoring) []plan.Step {
 	}
 	record.Member, record.Copied = view.ExpectedMemberID(v.PeerURL(h), restore.Token), nil
 	write := step.WriteRecord(v, h, plan.StepBeginRollout, "record the restored member", record)
-	return append(steps, plan.WithGeneratedContent(write)) // the member's ID follows from the token
+	write.HasGeneratedContent = true // the member's ID follows from the token
+	return append(steps, write)
 }
 
 func setOldDataAside(v view.View, spec inventory.Host, dir string, record view.Restoring) plan.Step {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -96,7 +97,7 @@ func (c memberChange) identitySettings(v view.View) settings.Values {
 		}
 	}
 	const key = "initial-cluster"
-	peers := settings.Items(in.Next.Values[key])
+	peers := textfmt.Items(in.Next.Values[key])
 	own := slices.Index(peers, in.Next.Values["name"]+"="+in.Next.Values["initial-advertise-peer-urls"])
 	changesEntry := len(c.record.Names)+len(c.record.PeerPorts) > 0
 	if changesEntry && own >= 0 && in.Editable(v.HostOrZero(c.host).Facts.Files[in.Conf].Content, key) {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -187,7 +187,7 @@ func TestMoveToADiskThatIsMountedLate(t *testing.T) {
 				g.OnHost(first, host.Systemctl{Verb: host.DaemonReload})
 				g.Must(procedure.Restart{Since: time.Now()})
 			}
-			followUps := strings.Join(advice.NoteStrings(g.Must(fake.RollOut()).Plan.FollowUps()), "\n")
+			followUps := strings.Join(textfmt.Strings(g.Must(fake.RollOut()).Plan.FollowUps()), "\n")
 			require.Equal(g.T, c.isNamed, strings.Contains(followUps, "add RequiresMountsFor=/srv/etcd"), "%+v", c)
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -60,13 +61,13 @@ func (c memberChange) portSettings(v view.View) (opened, advertised, closed sett
 			continue
 		}
 		listen, advertise := values[s.listenKey], values[s.advertiseKey]
-		both := withNew(settings.Items(listen), settings.Items(member.WithPorts(listen, s.ports, s.present, s.wanted))...)
+		both := withNew(textfmt.Items(listen), textfmt.Items(member.WithPorts(listen, s.ports, s.present, s.wanted))...)
 		opened[s.listenKey] = strings.Join(both, ",")
 		advertised[s.advertiseKey] = member.WithPorts(advertise, s.ports, s.wanted)
 		closed[s.listenKey] = member.WithPorts(listen, s.ports, s.wanted)
 
 		opened[s.advertiseKey] = advertised[s.advertiseKey]
-		lacksOnlyRestart := len(both) == len(settings.Items(listen)) && advertise == advertised[s.advertiseKey]
+		lacksOnlyRestart := len(both) == len(textfmt.Items(listen)) && advertise == advertised[s.advertiseKey]
 		if s.isPublished && !lacksOnlyRestart {
 			opened[s.advertiseKey] = member.WithPorts(advertise, s.ports, s.present)
 		}

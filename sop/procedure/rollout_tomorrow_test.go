@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -174,7 +174,7 @@ func TestRolloutTriesTheClientPortFirst(t *testing.T) {
 
 		delete(client.Unresponsive, blocked)
 		began := time.Now()
-		followUps := advice.NoteStrings(g.Must(fake.RollOut()).Plan.FollowUps())
+		followUps := textfmt.Strings(g.Must(fake.RollOut()).Plan.FollowUps())
 		require.Less(g.T, time.Since(began), 3*time.Minute, "the run waits for Patroni")
 		require.Equal(g.T, []string{"on " + fake.Hosts[0] + ", change the old client port by hand in /etc/cron.d/backup"}, followUps)
 	})

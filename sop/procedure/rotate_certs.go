@@ -79,7 +79,7 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 const othersKeepTheirCerts = "the CA's key is not in files/pki, so the other members keep their certificates"
 
 func (p RotateCerts) safeguards() []plan.Safeguard {
-	return clusterServes(
+	return guard.ClusterServes(
 		guard.NothingPending(),
 		guard.InventoryAgrees(),
 		guard.ClocksAgree(),

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -57,7 +57,7 @@ func TestSuppliedCertificateLacksAName(t *testing.T) {
 
 			renew := procedure.RotateCerts{Since: time.Now()}
 			if c.isInstalled {
-				require.Contains(g.T, strings.Join(advice.NoteStrings(g.Must(renew).Plan.FollowUps()), "\n"), c.lost)
+				require.Contains(g.T, strings.Join(textfmt.Strings(g.Must(renew).Plan.FollowUps()), "\n"), c.lost)
 			} else {
 				require.Contains(g.T, g.Refusal(g.Operator(), renew, safeguard.CertificateGiven).Found, c.lost)
 			}

@@ -12,20 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// clusterServes returns the safeguards that one cluster, the recorded one, serves requests, followed
-// by more. Unlike guard.ServingSafeguards, they allow pending members and alarms.
-func clusterServes(more ...plan.Safeguard) []plan.Safeguard {
-	return append([]plan.Safeguard{
-		guard.InventoryValid(),
-		guard.NotManagedByKubeadm(),
-		guard.CredentialsValid(),
-		guard.QuorumHolds(),
-		guard.OneCluster(),
-		guard.ClusterIDAsRecorded(),
-		guard.SameMemberList(),
-	}, more...)
-}
-
 // votersAgree returns the safeguards that a quorum has one cluster ID and one member list, followed by more.
 func votersAgree(more ...plan.Safeguard) []plan.Safeguard {
 	return append([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList()}, more...)
@@ -42,7 +28,7 @@ func memberHostsReachable() plan.Safeguard {
 	return plan.Check(safeguard.Reachable, func(v view.View) error {
 		for _, m := range v.Members {
 			h := v.HostOf(m)
-			if isReachable(v, h) {
+			if v.Reaches(h) {
 				continue
 			}
 			found, remedy := step.WhyUnreachable(v, h)

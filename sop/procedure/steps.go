@@ -18,28 +18,15 @@ func waitUntilCaughtUp(h string) plan.Step {
 
 // soakAfterStart waits until etcd on a host has run for the soak time.
 func soakAfterStart(h string, soak time.Duration) plan.Step {
-	return plan.Step{
-		ID:       plan.StepSoak,
-		Title:    "soak",
-		Host:     h,
-		Until:    guard.UnitRanFor(h, soak),
-		Patience: plan.Settling,
-		Longer:   soak,
-	}
+	return step.Soak(h, soak, guard.UnitRanFor(h, soak))
 }
 
 // soakBeforeChange waits until the run's last change is as old as the soak time. It is skipped if
 // done holds, which is the goal of the next change.
 func soakBeforeChange(h string, soak time.Duration, done plan.Condition) plan.Step {
-	return plan.Step{
-		ID:       plan.StepSoak,
-		Title:    "soak",
-		Host:     h,
-		Until:    done,
-		Soak:     soak,
-		Patience: plan.Settling,
-		Longer:   soak,
-	}
+	s := step.Soak(h, soak, done)
+	s.Soak = soak
+	return s
 }
 
 // deleteDir deletes a directory on a host.

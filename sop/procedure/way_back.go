@@ -124,7 +124,7 @@ func lostMembers(p plan.Procedure, back advice.Command, began plan.Plan, v view.
 	})
 	for _, h := range votersAfter(back) {
 		switch {
-		case !hasMember(v, h):
+		case !plan.IsMemberHost(v, h):
 			addedAgain = append(addedAgain, h)
 		case !hasRunningVoter(v, h):
 			pending = append(pending, h)

@@ -28,13 +28,7 @@ func LeavingHosts(v view.View) (hosts []string) {
 }
 
 // wantedHosts returns the hosts of the inventory's group, sorted.
-func wantedHosts(v view.View) (hosts []string) {
-	for _, h := range v.Wanted.Hosts {
-		hosts = append(hosts, h.Name)
-	}
-	slices.Sort(hosts)
-	return hosts
-}
+func wantedHosts(v view.View) []string { return slices.Sorted(slices.Values(v.Wanted.HostNames())) }
 
 func wantedStates(v view.View) (states []view.MemberState) {
 	for _, name := range wantedHosts(v) {

@@ -96,9 +96,9 @@ func (e settingEdit) weakens() bool {
 		return strings.Contains(to, "http://") && !strings.Contains(from, "http://")
 	case "feature-gates":
 		isLostCheck := func(gate string) bool {
-			return strings.HasSuffix(gate, "Check=true") && !slices.Contains(settings.Items(to), gate)
+			return strings.HasSuffix(gate, "Check=true") && !slices.Contains(textfmt.Items(to), gate)
 		}
-		return slices.ContainsFunc(settings.Items(from), isLostCheck)
+		return slices.ContainsFunc(textfmt.Items(from), isLostCheck)
 	}
 	return false
 }

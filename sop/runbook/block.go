@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -110,14 +111,7 @@ func (p *part) stepInBlock(s *Step) plan.Step {
 
 // soak gives the clients time to return to a member, before the next one is stopped.
 func (p *part) soak(name string, d time.Duration) plan.Step {
-	return plan.Step{
-		ID:       plan.StepSoak,
-		Title:    "soak",
-		Host:     name,
-		Until:    plan.All(p.stepsAreDone, guard.UnitRanFor(name, d)),
-		Patience: plan.Settling,
-		Longer:   d,
-	}
+	return step.Soak(name, d, plan.All(p.stepsAreDone, guard.UnitRanFor(name, d)))
 }
 
 // reconcile compares an interrupted block with its host. It notes a reboot that has ended. If steps remain and the

@@ -33,7 +33,7 @@ func (e *execution) earlier() statedir.Runbook {
 		return *e.found
 	case e.marker != nil:
 		m := e.marker
-		return statedir.Runbook{Call: m.Call, Command: e.first.Caller().Prefix + cmp.Or(m.Words, m.Call), Cluster: m.Cluster, Began: m.Began}
+		return statedir.Runbook{Call: m.Call, Command: e.first.Caller.Prefix + cmp.Or(m.Words, m.Call), Cluster: m.Cluster, Began: m.Began}
 	}
 	return statedir.Runbook{Call: e.call.Title, Command: e.commandLine(), Cluster: clusterOf(e.first), Began: e.call.Began}
 }

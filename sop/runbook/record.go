@@ -124,7 +124,7 @@ func (e *execution) refuse(found string, hint advice.Text) error {
 }
 
 // commandLine is the command that continues this run.
-func (e *execution) commandLine() string { return e.first.Caller().Prefix + e.words() }
+func (e *execution) commandLine() string { return e.first.Caller.Prefix + e.words() }
 
 // words are the name, the arguments and the runbook's own options, quoted for a shell.
 func (e *execution) words() string {

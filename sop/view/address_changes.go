@@ -167,7 +167,7 @@ func changedListener(v View, h inventory.Host, oldPeer string) (AddressChange, b
 }
 
 func configuredURLs(v View, name, key string) []string {
-	return settings.Items(InstallationOn(v, name).Next.Values[key])
+	return textfmt.Items(InstallationOn(v, name).Next.Values[key])
 }
 
 // AdvertisesLostAddress reports whether the peer URL in a host's configuration has an address that the host lacks.
@@ -225,8 +225,8 @@ func RenumberedSettings(v View, name string, values settings.Values) settings.Va
 		if settings.Lookup(key).Type != settings.URLs {
 			continue
 		}
-		urls := atNewAddresses(settings.Items(value), changes)
-		if !slices.Equal(urls, settings.Items(value)) {
+		urls := atNewAddresses(textfmt.Items(value), changes)
+		if !slices.Equal(urls, textfmt.Items(value)) {
 			changed[key] = strings.Join(urls, ",")
 		}
 	}

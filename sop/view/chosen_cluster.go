@@ -66,7 +66,7 @@ func OwnVoterReports(v View) []Look {
 	lacksList := func(l Look) bool { return !v.IsOwnAnswer(l) || len(l.Members) == 0 }
 	own := slices.DeleteFunc(slices.Clone(v.Looks), lacksList)
 	slices.SortStableFunc(own, func(a, b Look) int {
-		return cmp.Or(cmp.Compare(b.Term, a.Term), compareBools(b.Leader == b.MemberID, a.Leader == a.MemberID))
+		return cmp.Or(cmp.Compare(b.Term, a.Term), CompareBools(b.Leader == b.MemberID, a.Leader == a.MemberID))
 	})
 	return own
 }
@@ -80,7 +80,7 @@ func mostFrequentID(v View, counts func(Look) bool) (best uint64) {
 		}
 	}
 	for id, n := range count {
-		isRecorded := compareBools(id == v.Admin.ClusterID, best == v.Admin.ClusterID)
+		isRecorded := CompareBools(id == v.Admin.ClusterID, best == v.Admin.ClusterID)
 		if cmp.Or(cmp.Compare(n, count[best]), isRecorded, cmp.Compare(best, id)) > 0 {
 			best = id
 		}
@@ -186,10 +186,10 @@ func (c chooser) bestOf(sides []side) side {
 	}
 	return slices.MaxFunc(sides, func(a, b side) int {
 		return cmp.Or(
-			compareBools(c.wasOwn(a), c.wasOwn(b)),
-			compareBools(!c.isLeftBehind(a, sides), !c.isLeftBehind(b, sides)),
+			CompareBools(c.wasOwn(a), c.wasOwn(b)),
+			CompareBools(!c.isLeftBehind(a, sides), !c.isLeftBehind(b, sides)),
 			cmp.Compare(c.countHosts(a, sides), c.countHosts(b, sides)),
-			compareBools(a.hasLeader(), b.hasLeader()),
+			CompareBools(a.hasLeader(), b.hasLeader()),
 		)
 	})
 }
@@ -278,8 +278,8 @@ func isInInventory(v View, name string) bool {
 	return found && name != ""
 }
 
-// compareBools orders false before true.
-func compareBools(a, b bool) int {
+// CompareBools orders false before true.
+func CompareBools(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
@@ -60,7 +61,7 @@ var systemDirs = []string{".", "/", "/etc", "/opt", "/srv", "/data", "/root", "/
 // LogDirs are the directories of the log files in some settings.
 func LogDirs(values settings.Values) []string {
 	var all []string
-	for _, output := range settings.Items(values["log-outputs"]) {
+	for _, output := range textfmt.Items(values["log-outputs"]) {
 		if dir := path.Dir(output); path.IsAbs(output) && dir != "/dev" && !slices.Contains(all, dir) {
 			all = append(all, dir)
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -36,7 +37,7 @@ func (v View) PeerListener(name string, c settings.Config) Listener {
 }
 
 func newListener(name string, c settings.Config, key, etcdDefault, expected string) Listener {
-	l := Listener{Key: key, URLs: settings.Items(c.Values[key]), Expected: expected, host: name, value: c.Values[key]}
+	l := Listener{Key: key, URLs: textfmt.Items(c.Values[key]), Expected: expected, host: name, value: c.Values[key]}
 	if len(l.URLs) == 0 {
 		l.URLs = []string{etcdDefault}
 	}
@@ -120,7 +121,7 @@ func ListenAddresses(c settings.Config) (all []ListenAddress) {
 		return nil
 	}
 	for _, key := range []string{"listen-peer-urls", listenClientURLs, "listen-client-http-urls", "listen-metrics-urls"} {
-		for _, item := range settings.Items(c.Values[key]) {
+		for _, item := range textfmt.Items(c.Values[key]) {
 			u, err := url.Parse(item)
 			if err != nil || !strings.HasPrefix(u.Scheme, "http") {
 				continue

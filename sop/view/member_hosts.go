@@ -6,3 +6,9 @@ func (v View) IsMemberHost(name string) bool {
 	_, isListed := MemberOnHost(v, name)
 	return isWanted || isListed
 }
+
+// Reaches reports whether a host was observed and could be reached.
+func (v View) Reaches(name string) bool {
+	h, isObserved := v.Host(name)
+	return isObserved && h.Reachable()
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -112,7 +113,7 @@ func rolloutPorts(recorded []int, present, wanted string) []int {
 
 // PortsIn returns the ports of a list of URLs.
 func PortsIn(list string) (ports []int) {
-	for _, url := range settings.Items(list) {
+	for _, url := range textfmt.Items(list) {
 		if port := member.PortOf(url); port != 0 && !slices.Contains(ports, port) {
 			ports = append(ports, port)
 		}

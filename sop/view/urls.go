@@ -159,10 +159,7 @@ func (v View) VoterURLs(without ...string) []string {
 
 // HostOfURL returns the host of a URL or of host:port, without the brackets of an IPv6 address.
 func HostOfURL(url string) string {
-	rest := url
-	if _, after, ok := strings.Cut(url, "://"); ok {
-		rest = after
-	}
+	rest := WithoutScheme(url)
 	if strings.HasPrefix(rest, "[") {
 		if inner, _, ok := strings.Cut(rest[1:], "]"); ok {
 			return inner

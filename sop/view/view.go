@@ -90,7 +90,7 @@ type View struct {
 
 	// Admin is the state on the admin host.
 	Admin     AdminView
-	caller    advice.Caller // see CallerOf
+	Caller    advice.Caller // for whose shell the commands in warnings and errors are written
 	LockCheck func() error  // see observe.Observer.beginLockCheck
 	// WaivedSafeguards are the safeguards that the run waives, for plans that depend on them.
 	WaivedSafeguards []string

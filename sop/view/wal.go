@@ -16,9 +16,6 @@ type Position = datadir.Position
 // of the Last entry, and raft's Term, Vote and Commit. It is Torn if its last record is incomplete.
 type RaftLog = datadir.RaftLog
 
-// ErrLog means that a write-ahead log cannot be read.
-var ErrLog = datadir.ErrLog
-
 // Identify reads the member ID and the cluster ID from the first bytes of a WAL segment.
 func Identify(head []byte) (Identity, error) { return datadir.Identify(head) }
 

@@ -208,8 +208,9 @@ func TestKeysOfClientEnv(t *testing.T) {
 	t.Setenv("INVENTORY", path)
 	var stdout, stderr strings.Builder
 	p := cli.Program{Args: []string{"etcdrill", "clientEnv", "-json"}, Stdout: &stdout, Stderr: &stderr}
-	calls, err := command.Parse(p.Args[1:], target.All())
+	read, err := command.Read(p.Args[1:], target.All())
 	require.NoError(t, err)
+	calls := read.Calls
 	require.NoError(t, p.Run(t.Context(), calls[0]), stderr.String())
 	var printed map[string]any
 	require.NoError(t, json.Unmarshal([]byte(stdout.String()), &printed))

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -42,14 +41,6 @@ func (e Evidence) Checkers() []check.Checker {
 	return append(all, named("one-vip-holder", e.oneHolder), named("vip-on-primary", e.vipOnPrimary))
 }
 
-func violation(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", check.ErrViolation, fmt.Errorf(format, args...))
-}
-
-func undecided(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", check.ErrUnknown, fmt.Errorf(format, args...))
-}
-
 // Acked returns the number of acknowledged inserts.
 func (e Evidence) Acked() int {
 	n := 0
@@ -80,10 +71,10 @@ func (e Evidence) Lost(instance string) []Write {
 // that there is no row that was never sent or was refused.
 func (e Evidence) noRowLost() error {
 	if e.Acked() == 0 {
-		return undecided("no row was acknowledged")
+		return check.Undecidedf("no row was acknowledged")
 	}
 	if e.After.Leader == "" {
-		return undecided("the primary is unknown at the end")
+		return check.Undecidedf("the primary is unknown at the end")
 	}
 	sent := map[int64]workload.Outcome{}
 	for _, w := range e.Writes {
@@ -92,19 +83,19 @@ func (e Evidence) noRowLost() error {
 	for _, name := range e.Instances {
 		rows, ok := e.Rows[name]
 		if !ok {
-			return undecided("the rows of %s were not read", name)
+			return check.Undecidedf("the rows of %s were not read", name)
 		}
 		if lost := e.Lost(name); len(lost) > 0 {
 			first := lost[0]
-			return violation("%d acknowledged rows are missing on %s, the first is %d, which %s acknowledged at %s",
+			return check.Violationf("%d acknowledged rows are missing on %s, the first is %d, which %s acknowledged at %s",
 				len(lost), name, first.ID, first.Instance, clock(first.Return))
 		}
 		for _, id := range rows {
 			switch outcome, ok := sent[id]; {
 			case !ok:
-				return violation("%s has row %d, which no client sent", name, id)
+				return check.Violationf("%s has row %d, which no client sent", name, id)
 			case outcome == workload.Fail:
-				return undecided("%s has row %d, which the load recorded as refused: the load's own record is wrong", name, id)
+				return check.Undecidedf("%s has row %d, which the load recorded as refused: the load's own record is wrong", name, id)
 			}
 		}
 	}
@@ -117,14 +108,14 @@ func (e Evidence) samePrimary() error {
 	before, after := e.Before, e.After
 	switch {
 	case before.Leader == "" || after.Leader == "" || before.Timeline == 0 || after.Timeline == 0:
-		return undecided("Patroni did not report leader and timeline at both the start and the end: %q on %d, then %q on %d",
+		return check.Undecidedf("Patroni did not report leader and timeline at both the start and the end: %q on %d, then %q on %d",
 			before.Leader, before.Timeline, after.Leader, after.Timeline)
 	case before.Leader != after.Leader:
-		return violation("Patroni's leader was %s and is %s", before.Leader, after.Leader)
+		return check.Violationf("Patroni's leader was %s and is %s", before.Leader, after.Leader)
 	case before.Timeline != after.Timeline:
-		return violation("the timeline was %d and is %d", before.Timeline, after.Timeline)
+		return check.Violationf("the timeline was %d and is %d", before.Timeline, after.Timeline)
 	case before.Promotions != after.Promotions:
-		return violation("there were %d promotions", after.Promotions-before.Promotions)
+		return check.Violationf("there were %d promotions", after.Promotions-before.Promotions)
 	}
 	started, asked := "", 0
 	for _, s := range e.States {
@@ -133,27 +124,27 @@ func (e Evidence) samePrimary() error {
 		}
 		if s.Instance != before.Leader {
 			if s.Role == "primary" || s.Role == "master" {
-				return violation("%s was a %s as well at %s", s.Instance, s.Role, clock(s.At))
+				return check.Violationf("%s was a %s as well at %s", s.Instance, s.Role, clock(s.At))
 			}
 			continue
 		}
 		asked++
 		switch {
 		case s.Role != "primary" && s.Role != "master" || s.State != "running":
-			return violation("%s was %s and %s at %s", s.Instance, s.Role, s.State, clock(s.At))
+			return check.Violationf("%s was %s and %s at %s", s.Instance, s.Role, s.State, clock(s.At))
 		case s.Timeline != 0 && s.Timeline != before.Timeline:
-			return violation("%s was on timeline %d at %s", s.Instance, s.Timeline, clock(s.At))
+			return check.Violationf("%s was on timeline %d at %s", s.Instance, s.Timeline, clock(s.At))
 		case started != "" && s.Started != started:
-			return violation("the primary %s was restarted at %s", s.Instance, s.Started)
+			return check.Violationf("the primary %s was restarted at %s", s.Instance, s.Started)
 		}
 		started = s.Started
 	}
 	if asked == 0 {
-		return undecided("%s never reported its state", before.Leader)
+		return check.Undecidedf("%s never reported its state", before.Leader)
 	}
 	for _, w := range e.Writes {
 		if w.Outcome == workload.OK && w.Instance != before.Leader {
-			return violation("row %d was accepted by %s at %s", w.ID, w.Instance, clock(w.Return))
+			return check.Violationf("row %d was accepted by %s at %s", w.ID, w.Instance, clock(w.Return))
 		}
 	}
 	return nil
@@ -191,7 +182,7 @@ func (e Evidence) Overlaps() []Overlap {
 func (e Evidence) oneHolder() error {
 	if all := e.Overlaps(); len(all) > 0 {
 		o := all[0]
-		return violation("the VIP was on %s and %s at once from %s, for %s", o.Instances[0], o.Instances[1], clock(o.From), o.To.Sub(o.From).Round(time.Microsecond))
+		return check.Violationf("the VIP was on %s and %s at once from %s, for %s", o.Instances[0], o.Instances[1], clock(o.From), o.To.Sub(o.From).Round(time.Microsecond))
 	}
 	return e.whole()
 }
@@ -200,9 +191,9 @@ func (e Evidence) oneHolder() error {
 func (e Evidence) whole() error {
 	switch {
 	case len(e.Blind) > 0:
-		return undecided("the VIP was not monitored the whole time: %s", e.Blind[0])
+		return check.Undecidedf("the VIP was not monitored the whole time: %s", e.Blind[0])
 	case e.From.IsZero() || !e.From.Before(e.To):
-		return undecided("the VIP was not monitored")
+		return check.Undecidedf("the VIP was not monitored")
 	}
 	return nil
 }
@@ -218,7 +209,7 @@ func (e Evidence) vipOnPrimary() error {
 		}
 	}
 	if !slices.Equal(now, []string{e.After.Leader}) {
-		return violation("in the end the VIP is on %v, and the primary is %q", now, e.After.Leader)
+		return check.Violationf("in the end the VIP is on %v, and the primary is %q", now, e.After.Leader)
 	}
 	return nil
 }

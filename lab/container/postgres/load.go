@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -130,16 +131,6 @@ func (l *Load) pauseAfter(err error) time.Duration {
 	return l.spec.Pause
 }
 
-func (l *Load) pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-l.stopping:
-	case <-ctx.Done():
-	}
-}
-
 func (w *loader) notStarted() error {
 	select {
 	case <-w.started:
@@ -171,7 +162,7 @@ func (w *loader) run(ctx context.Context) {
 			begun = true
 			close(w.started)
 		}
-		w.load.pause(ctx, w.load.pauseAfter(err))
+		wait.SleepUnless(ctx, w.load.stopping, w.load.pauseAfter(err))
 	}
 }
 

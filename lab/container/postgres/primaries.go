@@ -98,17 +98,17 @@ func (e Evidence) OnePrimary() check.Checker {
 	return check.Checker{Name: "one-primary", Check: func(context.Context, check.Evidence) error {
 		terms := e.Terms()
 		if len(terms) == 0 {
-			return undecided("no instance reported that it is the primary")
+			return check.Undecidedf("no instance reported that it is the primary")
 		}
 		for i, t := range terms {
 			for _, next := range terms[i+1:] {
 				if next.Instance != t.Instance && next.From.Before(t.To) {
-					return violation("split brain: %s and %s were both the primary at %s", t.Instance, next.Instance, clock(next.From))
+					return check.Violationf("split brain: %s and %s were both the primary at %s", t.Instance, next.Instance, clock(next.From))
 				}
 			}
 			for _, w := range e.Writes {
 				if w.Outcome == workload.OK && w.Instance != t.Instance && w.Call.After(t.From) && w.Return.Before(t.To) {
-					return violation("split brain: %s accepted row %d at %s, while %s was the primary", w.Instance, w.ID, clock(w.Return), t.Instance)
+					return check.Violationf("split brain: %s accepted row %d at %s, while %s was the primary", w.Instance, w.ID, clock(w.Return), t.Instance)
 				}
 			}
 		}

@@ -55,13 +55,16 @@ func TestTrio(t *testing.T) {
 	}
 
 	t.Run("quiet", func(t *testing.T) {
-		e := watched(t, func() { wait(ctx, t, 3*time.Second) })
+		e := watched(t, func() { waitFor(ctx, t, 3*time.Second) })
 		require.Empty(t, verdicts(e))
 		require.Empty(t, e.Gone())
 		require.Positive(t, e.Acked())
 	})
 	t.Run("vip-manager restarted", func(t *testing.T) {
-		e := watched(t, func() { require.NoError(t, leader.systemctl(ctx, "restart", "vip-manager")); wait(ctx, t, time.Second) })
+		e := watched(t, func() {
+			require.NoError(t, leader.systemctl(ctx, "restart", "vip-manager"))
+			waitFor(ctx, t, time.Second)
+		})
 		require.Empty(t, verdicts(e))
 		require.Len(t, e.Gone(), 1)
 	})
@@ -102,7 +105,7 @@ func switchover(ctx context.Context, t *testing.T, c *Cluster, from, to string) 
 	require.NoError(t, err)
 }
 
-func wait(ctx context.Context, t *testing.T, d time.Duration) {
+func waitFor(ctx context.Context, t *testing.T, d time.Duration) {
 	t.Helper()
 	select {
 	case <-time.After(d):

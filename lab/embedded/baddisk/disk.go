@@ -44,7 +44,6 @@ func Possible() error {
 
 // A Disk is a FUSE mount over a directory, into which faults can be injected.
 type Disk struct {
-	dir    string
 	below  *os.File // the underlying directory
 	server *fuse.Server
 
@@ -66,7 +65,7 @@ func Mount(dir string) (*Disk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mount a disk: %w", err)
 	}
-	d := &Disk{dir: dir, below: below, dirty: map[inode]*undo{}}
+	d := &Disk{below: below, dirty: map[inode]*undo{}}
 	var st syscall.Stat_t
 	if err := syscall.Fstat(int(below.Fd()), &st); err != nil {
 		return nil, errors.Join(fmt.Errorf("mount a disk on %s: %w", dir, err), below.Close())

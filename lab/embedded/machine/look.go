@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -215,7 +216,7 @@ func (m *Machine) dir(name string) host.Dir {
 	at := m.root.path(real)
 	info, err := os.Lstat(at)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return host.Dir{FreeBytes: free(at)}
+		return host.Dir{FreeBytes: localfile.FreeBytes(at)}
 	}
 	if err != nil {
 		return host.Dir{Problem: m.inside(err).Error()}
@@ -440,17 +441,4 @@ func sumOf(f host.File) string {
 	}
 	sum := sha256.Sum256(f.Content)
 	return hex.EncodeToString(sum[:])
-}
-
-// free returns the space available to an unprivileged user at a path, or at its nearest
-// existing parent.
-func free(at string) int64 {
-	var fsys syscall.Statfs_t
-	for syscall.Statfs(at, &fsys) != nil {
-		if at == filepath.Dir(at) {
-			return 0
-		}
-		at = filepath.Dir(at)
-	}
-	return int64(fsys.Bavail) * fsys.Bsize
 }

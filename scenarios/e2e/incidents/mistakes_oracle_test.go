@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
@@ -87,7 +88,7 @@ func explanation(edits []edit, log string, diagnoses []report.Diagnosis) string 
 	var text string
 	for _, d := range diagnoses {
 		if d.NeedsAction() {
-			text += strings.Join(append([]string{d.Message, d.Cause, d.Manual}, advice.NoteStrings(d.Evidence)...), "\n") + "\n"
+			text += strings.Join(append([]string{d.Message, d.Cause, d.Manual}, textfmt.Strings(d.Evidence)...), "\n") + "\n"
 		}
 	}
 	for _, e := range edits {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/scenarios/rig/layout"
 	"github.com/etcdrill/etcdrill/sop/advice"
@@ -74,7 +75,7 @@ func (e serviceEdit) judge(diagnoses []report.Diagnosis) error {
 	var all, explained string
 	for _, d := range diagnoses {
 		if d.NeedsAction() {
-			explained += strings.Join(append([]string{d.Cause, d.Manual}, advice.NoteStrings(d.Evidence)...), "\n") + "\n"
+			explained += strings.Join(append([]string{d.Cause, d.Manual}, textfmt.Strings(d.Evidence)...), "\n") + "\n"
 			all += d.Message + "\n" + d.Cause + d.Manual + "\n"
 		}
 	}

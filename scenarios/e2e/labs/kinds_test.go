@@ -51,8 +51,7 @@ func TestRehearseOnContainersBehindAGate(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
 	inventory, spares := rig.BuiltIn()
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
-		Inventory: inventory, Args: []string{"addMember", spares[0]}, Executable: labtest.Program(t), Out: t.TempDir(), Rate: 20,
-		Lab: "container", Machines: rig.BehindGate(rig.MachineSpec{Root: root, Cache: cache + "/etcdrill/images", Path: os.Getenv("PATH")}),
+		Inventory: inventory, Args: []string{"addMember", spares[0]}, LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Out: t.TempDir(), Rate: 20, Lab: "container", Machines: rig.MachineSpec{Root: root, Cache: cache + "/etcdrill/images", Path: os.Getenv("PATH"), Gate: true}},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)

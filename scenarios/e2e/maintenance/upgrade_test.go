@@ -147,7 +147,7 @@ func TestRehearseUpgrade(t *testing.T) {
 	spec := labtest.WithEtcds(t, "3.6.18")
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: spec.Inventory, Args: []string{"upgrade", "3.7.5"}, Version: spec.Version, Cache: labtest.EtcdCache(t),
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output(),
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output()},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -162,7 +162,7 @@ func TestRehearseWithoutProductionsEtcd(t *testing.T) {
 	t.Parallel()
 	spec := rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"restart"}, Version: "3.6.18", Cache: "/dev/null/none",
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output(),
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output()},
 	}
 	sum, err := rehearse.Rehearse(t.Context(), spec)
 	require.NoError(t, err)

@@ -56,8 +56,8 @@ func testedCalls(t *testing.T) (calls []command.Call) {
 	call := regexp.MustCompile(`(?m)^(?:(?:ends|exec|interrupted) .*?|export .*?|INVENTORY=.*?)?\betcdrill ((?:'[^'\n]*'|[^')|>\n])+)`)
 	word := regexp.MustCompile(`(?:'[^']*'|\S)+`)
 	for _, line := range call.FindAllStringSubmatch(strings.Join(scripts, "\n"), -1) {
-		if parsed, err := command.Parse(word.FindAllString(line[1], -1), target.All()); err == nil {
-			calls = slices.Concat(calls, parsed)
+		if parsed, err := command.Read(word.FindAllString(line[1], -1), target.All()); err == nil {
+			calls = slices.Concat(calls, parsed.Calls)
 		}
 	}
 	return calls

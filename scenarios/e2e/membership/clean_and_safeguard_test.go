@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -243,7 +244,7 @@ func TestOldMemberComesBack(t *testing.T) {
 		for began := time.Now(); time.Since(began) < 4*time.Second; {
 			_, err := c.Put(ctx, "/new/d", "after")
 			require.NoError(t, err)
-			require.NoError(t, labtest.Pause(ctx, 100*time.Millisecond))
+			require.NoError(t, wait.Sleep(ctx, 100*time.Millisecond))
 		}
 		written["/new/d"] = "after"
 		r, err := c.Get(ctx, "/", clientv3.WithPrefix())

@@ -21,11 +21,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
-	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
@@ -248,7 +248,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			in.stop(h12)
 			in.configure(h12, "/data/etcd", "/data/etdc")
 			d := in.report().Diagnoses[0]
-			require.Contains(in.t, strings.Join(advice.NoteStrings(d.Evidence), "\n"), "/data/etcd on "+h12+" has data of member")
+			require.Contains(in.t, strings.Join(textfmt.Strings(d.Evidence), "\n"), "/data/etcd on "+h12+" has data of member")
 			require.Contains(in.t, d.Manual, "data-dir")
 			require.Len(in.t, d.Remedy, 1)
 			in.configure(h12, "/data/etdc", "/data/etcd")

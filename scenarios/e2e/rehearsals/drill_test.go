@@ -23,7 +23,7 @@ func TestDrill(t *testing.T) {
 	t.Parallel()
 	out := labtest.OutputDir(t)
 	var printed strings.Builder
-	sum, err := rehearse.Drill(t.Context(), rehearse.DrillSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: labtest.Rate, Report: io.MultiWriter(os.Stderr, &printed)})
+	sum, err := rehearse.Drill(t.Context(), rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: labtest.Rate, Report: io.MultiWriter(os.Stderr, &printed)})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
 	require.Zero(t, sum.LostWrites)

@@ -18,7 +18,7 @@ func TestRehearseUnderFaults(t *testing.T) {
 	const inventory = "etcd:\n  hosts: { 10.20.0.1: { etcd_seq: 1 }, 10.20.0.2: { etcd_seq: 2 }, 10.20.0.3: { etcd_seq: 3 } }\n  vars: { etcd_port: 12379 }\n"
 	spec := rehearse.RehearseSpec{
 		Inventory: []byte(inventory), Args: []string{"addMember", "10.20.0.4", "-rehearse", "-fault=x"},
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 7, Rate: labtest.Rate,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 7, Rate: labtest.Rate},
 	}
 	var err error
 	spec.Faults, err = scenario.ParseFaults("pause:10.20.0.9", "addMember")
@@ -47,7 +47,7 @@ func TestRehearseNamesTheLostQuorum(t *testing.T) {
 	require.NoError(t, err)
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte("etcd:\n  hosts: { 10.20.0.1: { etcd_seq: 1 } }\n"), Args: []string{"addMember", "10.20.0.2"}, Faults: faults,
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 7, Rate: labtest.Rate,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 7, Rate: labtest.Rate},
 	})
 	require.NoError(t, err)
 	require.Len(t, sum.Outages, 1)

@@ -53,7 +53,7 @@ func TestRehearseMaintenance(t *testing.T) {
 			t.Parallel()
 			spec := rehearse.RehearseSpec{
 				Inventory: []byte(labtest.ThreeHosts), Args: c.args, Revision: 50_000,
-				Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+				LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 			}
 			if c.holds {
 				spec.Snapshot = file
@@ -97,7 +97,7 @@ func TestRehearseDefragWithData(t *testing.T) {
 	for _, args := range [][]string{{"defrag", "-least=1MiB"}, {"compact", "-keep=5"}} {
 		sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 			Inventory: []byte(labtest.ThreeHosts), Args: append(args, "-snapshot="+file), Snapshot: file, Revision: 26,
-			Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+			LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 		})
 		require.NoError(t, err)
 		require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)

@@ -27,7 +27,7 @@ func TestRehearseAddMember(t *testing.T) {
 	t.Parallel()
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13", "-rehearse=true"},
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -56,7 +56,7 @@ func TestRehearse(t *testing.T) {
 			t.Parallel()
 			sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 				Inventory: []byte(labtest.ThreeHosts), Args: args,
-				Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+				LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 			})
 			require.NoError(t, err)
 			require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -76,11 +76,11 @@ func TestRehearseInterrupted(t *testing.T) {
 	root, out := t.TempDir(), t.TempDir()
 	sum, err := rehearse.Rehearse(ctx, rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13"},
-		Executable: labtest.Program(t), Root: root, Out: out, Seed: 3, Rate: labtest.Rate, Report: writerFunc(func(b []byte) {
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: root, Out: out, Seed: 3, Rate: labtest.Rate, Report: writerFunc(func(b []byte) {
 			if strings.Contains(string(b), "s  addMember") {
 				time.AfterFunc(1500*time.Millisecond, interrupt)
 			}
-		}),
+		})},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Unknown, sum.Verdict, sum.Reasons)
@@ -102,7 +102,7 @@ func TestRehearseRefused(t *testing.T) {
 	t.Parallel()
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"removeMember", "10.10.10.99"},
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Unknown, sum.Verdict)
@@ -117,7 +117,7 @@ func TestRehearseTwin(t *testing.T) {
 	require.NotEqual(t, labtest.ThreeHosts, drifted)
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(drifted), Args: []string{"addMember", "10.10.10.13"},
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -140,7 +140,7 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
         etcd_client_key: /nowhere/production.key
         etcd_client_ca: /nowhere/production-ca.crt
 `), Args: []string{"addMember", h13}, Cache: "/dev/null/none",
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -156,7 +156,7 @@ func TestRehearseApart(t *testing.T) {
 	t.Parallel()
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13", "-inventory=patch"},
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: t.TempDir(), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -190,7 +190,7 @@ func TestRehearseWithData(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, packed.Bytes(), 0o600))
 	sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 		Inventory: []byte(labtest.ThreeHosts), Args: []string{"addMember", "10.10.10.13", "-rehearse=true", "-snapshot=" + file}, Snapshot: file,
-		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+		LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 	})
 	require.NoError(t, err)
 	require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)
@@ -226,7 +226,7 @@ func TestRehearseWithUsers(t *testing.T) {
 		}
 		sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 			Inventory: []byte(labtest.ThreeHosts + "        etcd_root_password: " + labtest.Password + "\n"), Args: c.args, Snapshot: snapshot,
-			Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 3, Rate: labtest.Rate, Report: os.Stderr,
+			LabSpec: rehearse.LabSpec{Executable: labtest.Program(t), Root: t.TempDir(), Out: out, Seed: 3, Rate: labtest.Rate, Report: os.Stderr},
 		})
 		require.NoError(t, err)
 		require.Equal(t, result.Pass, sum.Verdict, sum.Reasons)

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // A State describes a cluster at one time. A nil map means that this part could not be read.
@@ -271,17 +273,13 @@ func (c *comparison) grants(holder, right string, before, after map[string][]str
 		if !existed {
 			c.add(Authentication, false, "%s %q was added", holder, name)
 		}
-		for _, r := range without(was, now) {
+		for _, r := range textfmt.Without(was, now) {
 			c.add(Authentication, true, "%s %q lost the %s %s", holder, name, right, r)
 		}
-		for _, r := range without(now, was) {
+		for _, r := range textfmt.Without(now, was) {
 			c.add(Authentication, weakens(name, r, existed), "%s %q got the %s %s", holder, name, right, r)
 		}
 	}
-}
-
-func without(all, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(others, s) })
 }
 
 func (c *comparison) alarms() {

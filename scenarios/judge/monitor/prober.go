@@ -79,7 +79,7 @@ func (p *prober) ask(ctx context.Context, result *probe) bool {
 		return true
 	}
 	status, err := p.status(ctx)
-	if result.answered = rig.IsLoginRejected(err); result.answered {
+	if result.answered = workload.IsLoginRejected(err); result.answered {
 		p.rejected = time.Now()
 		p.close() // the next connection may have another login
 	}

@@ -18,7 +18,6 @@ import (
 // A Watcher asks every host of a lab what its member knows. It needs no quorum.
 type Watcher struct {
 	clusterHistory
-	rig     *rig.Rig
 	dial    workload.Dial
 	peers   map[string]*watchedHost
 	answers chan hostAnswer
@@ -44,7 +43,7 @@ func NewWatcher(ctx context.Context, r *rig.Rig) (*Watcher, error) {
 		return nil, err
 	}
 	hosts := r.Backend.Hosts()
-	w := &Watcher{rig: r, dial: dial, peers: map[string]*watchedHost{}, answers: make(chan hostAnswer, len(hosts))}
+	w := &Watcher{dial: dial, peers: map[string]*watchedHost{}, answers: make(chan hostAnswer, len(hosts))}
 	w.addresses = r.Layout.Addresses()
 	for _, h := range hosts {
 		w.peers[h] = &watchedHost{}
@@ -91,7 +90,7 @@ func (w *Watcher) ask(ctx context.Context, name string, h *watchedHost) (a hostA
 	}
 	list, err := h.etcd.MemberList(ctx, clientv3.WithSerializable())
 	// gRPC would reconnect fifty times a second, and the next connection may have another login.
-	if status.Code(err) == codes.Unavailable || rig.IsLoginRejected(err) {
+	if status.Code(err) == codes.Unavailable || workload.IsLoginRejected(err) {
 		_ = h.etcd.Close() // it has only read
 		h.etcd = nil
 	}

@@ -105,5 +105,5 @@ func withEvidence(d report.Diagnosis) string {
 	if isSymptom(d) && !d.CauseUnknown && d.Cause != "" {
 		lines = append(lines, d.Cause)
 	}
-	return textfmt.Plain(strings.Join(append(lines, advice.NoteStrings(d.Evidence)...), "\n"), true)
+	return textfmt.Plain(strings.Join(append(lines, textfmt.Strings(d.Evidence)...), "\n"), true)
 }

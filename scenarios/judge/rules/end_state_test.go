@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/judge/changes"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
@@ -48,7 +49,7 @@ func TestForceNewClusterIsNamedBeforeTheRestart(t *testing.T) {
 
 func TestVoterMustAdvertiseAUsableClientURL(t *testing.T) {
 	t.Parallel()
-	labHostIn := func(u string) string { return map[string]string{"a": "a", "b": "b"}[HostIn(u)] }
+	labHostIn := func(u string) string { return map[string]string{"a": "a", "b": "b"}[capture.HostIn(u)] }
 	failures := map[string]error{"https://a:1": errors.New("refused")}
 	for urls, says := range map[string]string{
 		"https://a:2379": "",

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/sop/capture"
 )
 
 // An EndpointList is the list of members in a client's file.
@@ -119,7 +119,7 @@ func UsableClientURL(name string, urls []AdvertisedURL) error {
 			problems = append(problems, u.Err)
 		case u.LabHost != "":
 			problems = append(problems, fmt.Errorf("%s is on another host", u.URL))
-		case isLocalOnly(HostIn(u.URL)):
+		case isLocalOnly(capture.HostIn(u.URL)):
 			problems = append(problems, fmt.Errorf("%s leads each client to its own host", u.URL))
 		default:
 			outside = append(outside, u.URL)
@@ -129,15 +129,6 @@ func UsableClientURL(name string, urls []AdvertisedURL) error {
 		return Undecided("the member on %s advertises %s, which the lab cannot try", name, strings.Join(outside, ", "))
 	}
 	return fmt.Errorf("the member on %s advertises no client URL that other hosts can use: %w", name, errors.Join(problems...))
-}
-
-// HostIn returns the host part of a URL, or "".
-func HostIn(rawURL string) string {
-	u, err := url.Parse(rawURL)
-	if err != nil {
-		return ""
-	}
-	return u.Hostname()
 }
 
 // isLocalOnly reports whether the host part of a URL means the client's own host.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/judge/changes"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 )
 
 // RecoveredKeys are the keys of a cluster that a script has brought back, and those before the disaster.
@@ -65,7 +65,7 @@ func (d Disaster) judgeCopy(k keyComparison, restored int64, hasBackup bool) (co
 		return "", fmt.Errorf("the script discarded %s that had survived on %s\n"+
 			"recover from the newest data of a member before you fall back on a backup; "+
 			"if the script is meant to roll keys back, declare them under expect.changes.keys",
-			wording.Count(discarded, "write"), d.Survivor)
+			textfmt.Pluralize(discarded, "write"), d.Survivor)
 	}
 	var missing []string
 	for _, c := range k.usersKeysAt(restored) {
@@ -79,11 +79,11 @@ func (d Disaster) judgeCopy(k keyComparison, restored int64, hasBackup bool) (co
 	case len(missing) > 0:
 		return "", fmt.Errorf("the cluster lacks %s of the restored copy, such as %s\n"+
 			"if the script is meant to delete keys, declare them under expect.changes.keys",
-			wording.Count(len(missing), "key"), slices.Min(missing))
+			textfmt.Pluralize(len(missing), "key"), slices.Min(missing))
 	case restored > 0 && d.Survivor == "":
-		return "the backup lacked " + wording.Count(lacked, "write"), nil
+		return "the backup lacked " + textfmt.Pluralize(lacked, "write"), nil
 	case restored > 0 && lacked > 0:
-		return "the recovered data lacked " + wording.Count(lacked, "write"), nil
+		return "the recovered data lacked " + textfmt.Pluralize(lacked, "write"), nil
 	case restored > 0:
 		return "", nil
 	case !hasBackup:

@@ -47,6 +47,15 @@ type Moment struct {
 	Safeguard string `json:"safeguard,omitempty"`
 }
 
+// String describes the moment: "recorded: promote to voter".
+func (m Moment) String() string {
+	at := ""
+	if m.Host != "" {
+		at = " on " + m.Host
+	}
+	return fmt.Sprintf("%s: %s%s", m.State, m.Title, at)
+}
+
 // in returns the moment of the same step in another state.
 func (m Moment) in(state journal.State) Moment {
 	m.State = state

@@ -1,12 +1,10 @@
 package wording
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
-	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // Columns is the width of the report.
@@ -127,18 +125,10 @@ func FirstLine(text string) string {
 
 // Suggest names what a wrong name was probably meant to be, or else all valid names.
 func Suggest(name string, valid []string) string {
-	if near, ok := command.Nearest(name, valid); ok {
+	if near, ok := textfmt.Nearest(name, valid); ok {
 		return "did you mean " + near + "?"
 	}
 	return "use one of " + strings.Join(valid, ", ")
-}
-
-// Count returns a number with a noun: "1 key", "2 keys".
-func Count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // Unfold removes the line breaks that wrapping to the terminal width adds.

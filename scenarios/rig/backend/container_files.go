@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
 // sh runs a shell script on a host, with words as its positional parameters.
@@ -32,22 +32,8 @@ func (g *Container) Read(ctx context.Context, name, path string) ([]byte, time.T
 		return nil, time.Time{}, fmt.Errorf("%s on %s: %w", path, name, fs.ErrNotExist)
 	}
 	stamp, content, _ := strings.Cut(out, "\n")
-	written, err := parseUnixTime(stamp)
+	written, err := ssh.UnixTime(stamp)
 	return []byte(content), written, err
-}
-
-// parseUnixTime parses a Unix time in seconds with up to nine decimals.
-func parseUnixTime(text string) (time.Time, error) {
-	whole, parts, _ := strings.Cut(text, ".")
-	s, err := strconv.ParseInt(whole, 10, 64)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("parse a time: %w", err)
-	}
-	ns, err := strconv.ParseInt((parts + "000000000")[:9], 10, 64)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("parse a time: %w", err)
-	}
-	return time.Unix(s, ns), nil
 }
 
 // Glob implements Lab. The pattern must not contain spaces.
@@ -92,7 +78,7 @@ func (g *Container) Newest(ctx context.Context, name string) (path string, writt
 		return "", time.Time{}, err
 	}
 	stamp, path, _ := strings.Cut(strings.TrimSpace(out), " ")
-	written, err = parseUnixTime(stamp)
+	written, err = ssh.UnixTime(stamp)
 	return path, written, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -109,9 +110,7 @@ func (c *Cluster) certificateNames(text []byte, h Host) []string {
 		return nil
 	}
 	names := append(cert.DNSNames, cert.Subject.String())
-	for _, ip := range cert.IPAddresses {
-		names = append(names, ip.String())
-	}
+	names = append(names, textfmt.Strings(cert.IPAddresses)...)
 	lost := func(m Host) bool { return !slices.Contains(names, m.Hostname) || !slices.Contains(names, m.Address) }
 	if slices.Contains(c.Members, h) && slices.ContainsFunc(c.Members, lost) {
 		names = append(names, "fewer members than before")

@@ -449,8 +449,8 @@ func drillRound(ctx context.Context, b *session) error {
 	return nil
 }
 
-func (b *session) drill() rehearse.DrillSpec {
-	return rehearse.DrillSpec{Executable: b.spec.Executable, Root: b.spec.Root, Out: b.spec.Out, Seed: b.seed, Rate: b.spec.Rate}
+func (b *session) drill() rehearse.LabSpec {
+	return rehearse.LabSpec{Executable: b.spec.Executable, Root: b.spec.Root, Out: b.spec.Out, Seed: b.seed, Rate: b.spec.Rate}
 }
 
 // drilled returns the benchmark result of a drill.

@@ -102,15 +102,9 @@ func copyOut(ctx context.Context, ex *execute.Executor, times, least int) (time.
 		return 0, err
 	}
 	defer etcd.Close()
-	saver, ok := etcd.(interface {
-		Snapshot(ctx context.Context) (io.ReadCloser, error)
-	})
-	if !ok {
-		return 0, fmt.Errorf("copy a snapshot: %T has none", etcd)
-	}
 	began := time.Now()
 	for range times {
-		from, err := saver.Snapshot(ctx)
+		from, err := etcd.Snapshot(ctx)
 		if err != nil {
 			return 0, fmt.Errorf("copy a snapshot: %w", err)
 		}

@@ -29,7 +29,7 @@ func (x *exploration) prepareCluster(ctx context.Context) search.Cluster {
 	ctx, c.cancel = context.WithCancel(ctx)
 	settled := make(chan struct{})
 	spec := x.SuiteSpec
-	execute.SetTurn(&spec.PlaySpec, func(ctx context.Context) (scenario.Scenario, error) {
+	spec.Turn = func(ctx context.Context) (scenario.Scenario, error) {
 		close(settled)
 		select {
 		case sc := <-c.next:
@@ -37,7 +37,7 @@ func (x *exploration) prepareCluster(ctx context.Context) search.Cluster {
 		case <-ctx.Done():
 			return scenario.Scenario{}, ctx.Err()
 		}
-	})
+	}
 	go func() {
 		defer close(c.ended)
 		c.result = runner.RunOne(ctx, spec, x.setup, x.Seed)

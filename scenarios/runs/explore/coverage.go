@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/result"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/scenario/search"
 )
 
@@ -25,7 +25,7 @@ func (x *exploration) headline() string {
 	}
 	n, planned := x.found.Count, len(x.found.Outcomes)
 	covered := planned - n(search.NotTried, search.Inconclusive)
-	text := fmt.Sprintf("covers %d of %s", covered, wording.Count(planned, "trial"))
+	text := fmt.Sprintf("covers %d of %s", covered, textfmt.Pluralize(planned, "trial"))
 	switch {
 	case len(x.found.Findings) > 0:
 		text += fmt.Sprintf("; the first finding took %.0f s", x.firstFinding.Seconds())

@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/result"
@@ -239,7 +240,7 @@ func (x *exploration) plan(ctx context.Context) []search.Trial {
 	kinds := scenario.SupportedKinds(execute.FaultFilter(x.PlaySpec))
 	ofOtherShard := func(t search.Trial) bool { return !runner.ShardOwns(x.Shard, int(t.Hash()>>33)) }
 	trials := slices.DeleteFunc(search.Plan(x.moments, kinds, x.Seed), ofOtherShard)
-	x.progress("%s, %s%s; budget %v, seed %d", wording.Count(len(x.moments), "moment"), wording.Count(len(trials), "trial"), runner.ShardLabel(x.Shard), x.Budget, x.Seed)
+	x.progress("%s, %s%s; budget %v, seed %d", textfmt.Pluralize(len(x.moments), "moment"), textfmt.Pluralize(len(trials), "trial"), runner.ShardLabel(x.Shard), x.Budget, x.Seed)
 	return trials
 }
 

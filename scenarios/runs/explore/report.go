@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/result"
@@ -55,7 +56,7 @@ func (x *exploration) text() string {
 	describe := func(title string, o search.Outcome, trials int, file string) {
 		r := x.results[o.Trial.String()]
 		r.Scenario.File = cmp.Or(file, r.Scenario.File)
-		fmt.Fprintf(&b, "\n%s, in %s\n  fault: %s\n  why: %s\n  report: %s\n  again: %s\n", title, wording.Count(trials, "trial"), o.Trial, o.Reason, o.Report, execute.RerunCommand(r, x.Prefix))
+		fmt.Fprintf(&b, "\n%s, in %s\n  fault: %s\n  why: %s\n  report: %s\n  again: %s\n", title, textfmt.Pluralize(trials, "trial"), o.Trial, o.Reason, o.Report, execute.RerunCommand(r, x.Prefix))
 	}
 	for _, w := range x.baseline.Summary.Warnings {
 		fmt.Fprintf(&b, "\nwarning without faults: %s: %s\n", w.Checker, wording.FirstLine(w.Reason))

@@ -24,8 +24,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 )
 
-// A DrillSpec says how to run the drill.
-type DrillSpec struct {
+// A LabSpec says where and how a drill or a rehearsal runs.
+type LabSpec struct {
 	Executable string    // the etcdrill binary, which runs commands, lab and members
 	Root       string    // absolute path of the directory of labs
 	Out        string    // absolute path of the directory for .etcdrill/runs
@@ -79,7 +79,7 @@ func drillInvocations() []execute.Invocation {
 // inventory, under load, with one run killed halfway. The summary has the verdict. An
 // error means that the drill could not run or that its results could not be saved; there
 // may still be a summary.
-func Drill(ctx context.Context, spec DrillSpec) (result.Summary, error) {
+func Drill(ctx context.Context, spec LabSpec) (result.Summary, error) {
 	kind, err := rig.ChooseLab(ctx, spec.Lab, spec.Executable, spec.Report)
 	if err != nil {
 		return result.Summary{Verdict: result.Infra, Seed: spec.Seed}, err

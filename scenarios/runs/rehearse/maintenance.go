@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -33,7 +33,7 @@ func (rh *rehearsal) planCompaction(call []string, spec RehearseSpec) error {
 	}
 	rh.revisions = int(min(max(discarded, 1), maxTwinRevisions))
 	rh.Limits = append(rh.Limits, "how long compacting production's history takes: the twin compacts "+
-		wording.Count(rh.revisions, "revision")+" and keeps everything after that")
+		textfmt.Pluralize(rh.revisions, "revision")+" and keeps everything after that")
 	return nil
 }
 

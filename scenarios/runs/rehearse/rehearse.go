@@ -27,6 +27,8 @@ import (
 
 // A RehearseSpec specifies the procedure to rehearse and the cluster to rehearse it for.
 type RehearseSpec struct {
+	LabSpec
+
 	Inventory []byte // the user's inventory as one file; never modified
 	// Source is the user's inventory with its group_vars and host_vars. If it is set,
 	// Inventory is ignored.
@@ -49,16 +51,6 @@ type RehearseSpec struct {
 	Revision int64
 	// Faults are injected into the procedure; see ParseFaults.
 	Faults []scenario.Strike
-
-	Executable string    // the etcdrill binary, which runs commands, lab and members
-	Root       string    // absolute path of the directory of labs
-	Out        string    // absolute path of the directory for .etcdrill/runs
-	Seed       int64     // seed of the workload and the lab
-	Rate       float64   // total calls per second; 0 for a closed loop
-	Report     io.Writer // receives progress and the final report; may be nil
-	// Lab is the kind of lab, as ChooseLab takes it. A container lab also needs Machines.
-	Lab      string
-	Machines rig.MachineSpec
 
 	// Prefix is what the user types before a target; the default is "etcdrill ".
 	Prefix string

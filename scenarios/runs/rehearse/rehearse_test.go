@@ -58,7 +58,7 @@ func TestAnotherPlanIsUnknown(t *testing.T) {
 // What production would refuse needs no lab, and does not pass.
 func TestProductionsRefusalIsShown(t *testing.T) {
 	var report strings.Builder
-	sum, err := Rehearse(t.Context(), RehearseSpec{Args: []string{"restart", "-rehearse=true"}, Out: t.TempDir(), Report: &report,
+	sum, err := Rehearse(t.Context(), RehearseSpec{Args: []string{"restart", "-rehearse=true"}, LabSpec: LabSpec{Out: t.TempDir(), Report: &report},
 		Production: &Production{Preflight: Preflight{Problem: "refused by safeguard quorum", Status: output.ExitRefused, Safeguard: "quorum"}}})
 	require.NoError(t, err)
 	require.Contains(t, report.String(), "unknown: production would refuse it, so no twin was built\nrefused by safeguard quorum\nnext, ")
@@ -76,7 +76,7 @@ func TestUnreachedProductionDoesNotPass(t *testing.T) {
 		"status":  verdict,
 	} {
 		var report strings.Builder
-		spec := RehearseSpec{Args: []string{target, "-rehearse"}, Out: t.TempDir(), Report: &report, Production: &Production{}}
+		spec := RehearseSpec{Args: []string{target, "-rehearse"}, LabSpec: LabSpec{Out: t.TempDir(), Report: &report}, Production: &Production{}}
 		sum, err := Rehearse(t.Context(), spec)
 		require.NoError(t, err)
 		require.Equal(t, result.Unknown, sum.Verdict)

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
@@ -173,7 +173,7 @@ func (r *remedy) note(format string, args ...any) {
 
 // conclude describes the healthy cluster that the remedy has left.
 func (r *remedy) conclude(ctx context.Context, ex *execute.Executor, end report.Report, rounds int) error {
-	ex.Summary.Checks = append(ex.Summary.Checks, result.Finding{Checker: "remedy-works", Verdict: result.Pass, Reason: "healthy after " + wording.Count(rounds, "round")})
+	ex.Summary.Checks = append(ex.Summary.Checks, result.Finding{Checker: "remedy-works", Verdict: result.Pass, Reason: "healthy after " + textfmt.Pluralize(rounds, "round")})
 	if rounds == 0 {
 		r.note("nothing needs action, so there is no remedy to rehearse")
 		return nil
@@ -218,10 +218,10 @@ func (r *remedy) measureLoss(ctx context.Context, ex *execute.Executor, leader s
 	case lost == 0:
 		r.note("lost: nothing; status announces no loss of acknowledged writes for any command of the remedy")
 	default:
-		result.Blame(ex.Summary, result.Unknown, "status announces no loss, but the twin lost %s", wording.Count(lost, "key"))
+		result.Blame(ex.Summary, result.Unknown, "status announces no loss, but the twin lost %s", textfmt.Pluralize(lost, "key"))
 	}
 	if written > 0 {
-		r.note("measured on the twin: %d of the %s that it had before the failure are lost", lost, wording.Count(written, "generated key"))
+		r.note("measured on the twin: %d of the %s that it had before the failure are lost", lost, textfmt.Pluralize(written, "generated key"))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
@@ -104,12 +105,12 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 		}
 	}
 	if d := sum.Database; d != nil {
-		b.WriteString(wording.Fold("PostgreSQL: ", fmt.Sprintf("%d acknowledged rows, %d lost, longest gap %.0f ms, %s", d.AckedRows, d.LostRows, d.MaxWriteGapMS, wording.Count(d.Failovers, "failover"))))
+		b.WriteString(wording.Fold("PostgreSQL: ", fmt.Sprintf("%d acknowledged rows, %d lost, longest gap %.0f ms, %s", d.AckedRows, d.LostRows, d.MaxWriteGapMS, textfmt.Pluralize(d.Failovers, "failover"))))
 	}
 	if sum.AckedWrites > 0 {
 		b.WriteString(wording.Fold("etcd: ", result.WritesText(&sum)))
 	}
-	fmt.Fprintf(&b, "report, with %s of this lab: %s\n", wording.Count(len(sum.Unknown), "limit"), result.Dir(sum.Dir).Path(result.ReportFile))
+	fmt.Fprintf(&b, "report, with %s of this lab: %s\n", textfmt.Pluralize(len(sum.Unknown), "limit"), result.Dir(sum.Dir).Path(result.ReportFile))
 	b.WriteString(result.Conclusion(&sum))
 	return changesWithin(result.ChangeLines(&sum), room-strings.Count(b.String(), "\n")) + b.String()
 }
@@ -158,5 +159,5 @@ func changesWithin(changes []string, room int) string {
 	if len(texts) == 0 {
 		noun = "change"
 	}
-	return strings.Join(texts, "") + fmt.Sprintf("(%s in the report)\n", wording.Count(len(changes)-len(texts), noun))
+	return strings.Join(texts, "") + fmt.Sprintf("(%s in the report)\n", textfmt.Pluralize(len(changes)-len(texts), noun))
 }

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/target"
@@ -95,24 +96,20 @@ func copyToTwin(ctx context.Context, ex *execute.Executor, data target.TwinData)
 		return err
 	}
 	defer etcd.Close()
-	c, isUpstream := etcd.(*clientv3.Client)
-	if !isUpstream {
-		return fmt.Errorf("the lab's client %T cannot manage users", etcd)
-	}
 	keys := maps.Clone(data.Keys)
 	if ex.Postgres != nil && ex.Postgres.Database != nil { // an empty value would mislead the lab's own Patroni
 		maps.DeleteFunc(keys, func(key string, _ target.TwinKey) bool {
 			return strings.HasPrefix(key, ex.Postgres.Database.Prefix)
 		})
 	}
-	if err := errors.Join(copyKeys(ctx, c, keys), copyRoles(ctx, c, data), copyUsers(ctx, c, data)); err != nil {
+	if err := errors.Join(copyKeys(ctx, etcd, keys), copyRoles(ctx, etcd, data), copyUsers(ctx, etcd, data)); err != nil {
 		return fmt.Errorf("give the twin what the runbook reads: %w", err)
 	}
 	return nil
 }
 
 // copyKeys writes the keys that the twin lacks. Those that have a lease in production get one that outlasts the rehearsal.
-func copyKeys(ctx context.Context, c *clientv3.Client, keys map[string]target.TwinKey) error {
+func copyKeys(ctx context.Context, c workload.Etcd, keys map[string]target.TwinKey) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -138,7 +135,7 @@ func copyKeys(ctx context.Context, c *clientv3.Client, keys map[string]target.Tw
 	return nil
 }
 
-func copyRoles(ctx context.Context, c *clientv3.Client, data target.TwinData) error {
+func copyRoles(ctx context.Context, c workload.Etcd, data target.TwinData) error {
 	for role, permissions := range data.Roles {
 		if _, err := c.RoleAdd(ctx, role); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
 			return err
@@ -156,7 +153,7 @@ func copyRoles(ctx context.Context, c *clientv3.Client, data target.TwinData) er
 	return nil
 }
 
-func copyUsers(ctx context.Context, c *clientv3.Client, data target.TwinData) error {
+func copyUsers(ctx context.Context, c workload.Etcd, data target.TwinData) error {
 	for user, roles := range data.Users {
 		if _, err := c.UserAdd(ctx, user, rand.Text()); err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
 			return err

@@ -267,7 +267,7 @@ func (spec SuiteSpec) writeReports(ctx context.Context, res *SuiteResult) (err e
 	}
 	shrunk := map[string]bool{}
 	for _, r := range res.Results {
-		if r.Verdict != result.Violation || execute.FailsOnlyStrictly(r) || shrunk[r.Scenario.Name] || ctx.Err() != nil {
+		if r.Verdict != result.Violation || r.FailsOnlyStrictly || shrunk[r.Scenario.Name] || ctx.Err() != nil {
 			continue
 		}
 		shrunk[r.Scenario.Name] = true

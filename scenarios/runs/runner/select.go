@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/internal/suite"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/scenarios/scenario/file"
@@ -87,7 +87,7 @@ func SelectScenarios(ctx context.Context, spec SuiteSpec) (picked []scenario.Sce
 func readFiles(ctx context.Context, paths []string, inventories *scenario.Inventories) ([]scenario.Scenario, []string, error) {
 	var whole, partial []string
 	for _, p := range paths {
-		if strings.Contains(p, "#") && !exists(p) {
+		if strings.Contains(p, "#") && !localfile.Exists(p) {
 			partial = append(partial, p)
 		} else {
 			whole = append(whole, p)
@@ -118,11 +118,6 @@ func readFiles(ctx context.Context, paths []string, inventories *scenario.Invent
 	return all, ignored, nil
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
 // setVersion applies spec.Etcd.
 func (spec SuiteSpec) setVersion(all []scenario.Scenario) error {
 	if spec.Etcd == "" {
@@ -147,12 +142,12 @@ func (spec SuiteSpec) inventoriesOf() *scenario.Inventories {
 // splitPattern separates the paths in a pattern from tiers, suites and names. A directory
 // that is named like one of those needs a slash.
 func splitPattern(all []scenario.Scenario, pattern string) (names, paths []string) {
-	if strings.Contains(pattern, ",") && exists(pattern) {
+	if strings.Contains(pattern, ",") && localfile.Exists(pattern) {
 		return nil, []string{pattern}
 	}
 	for p := range strings.SplitSeq(pattern, ",") {
 		named := slices.ContainsFunc(all, func(s scenario.Scenario) bool { return matches(s, p) })
-		if isPath(p) || (!named && exists(p)) {
+		if isPath(p) || (!named && localfile.Exists(p)) {
 			paths = append(paths, p)
 		} else {
 			names = append(names, p)
@@ -181,7 +176,7 @@ func Preamble(spec SuiteSpec, picked []scenario.Scenario, ignored []string) stri
 	var b strings.Builder
 	for _, name := range used {
 		if b.WriteString("inventory: " + name); len(used) > 1 {
-			b.WriteString(", for " + wording.Count(count[name], "scenario"))
+			b.WriteString(", for " + textfmt.Pluralize(count[name], "scenario"))
 		}
 		b.WriteString("\n")
 	}
@@ -230,7 +225,7 @@ func unknownPattern(all []scenario.Scenario, pattern string) error {
 		suites, names = append(suites, s.Suites...), append(names, s.Name)
 	}
 	suites = slices.Compact(slices.Sorted(slices.Values(suites)))
-	if near, ok := command.Nearest(pattern, slices.Concat(tiers, suites, names)); ok {
+	if near, ok := textfmt.Nearest(pattern, slices.Concat(tiers, suites, names)); ok {
 		return fmt.Errorf("%w: %q; did you mean %s?", scenario.ErrScenario, pattern, near)
 	}
 	return fmt.Errorf("%w: %q is not a tier (%s), a suite (%s), a name that scenario:list shows, or a file",

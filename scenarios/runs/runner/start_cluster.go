@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
-	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -42,7 +42,7 @@ func useInventory(ctx context.Context, s *scenario.Scenario, spec SuiteSpec) err
 		return err
 	}
 	if n := len(scenario.MembersOf(s.Start)); cmp.Or(s.Start.Hosts, n) != n {
-		return fmt.Errorf("%s were requested, but the inventory %s has %d", wording.Count(s.Start.Hosts, "member"), spec.Inventory, n)
+		return fmt.Errorf("%s were requested, but the inventory %s has %d", textfmt.Pluralize(s.Start.Hosts, "member"), spec.Inventory, n)
 	}
 	if s.Start.Vars != "" {
 		return errors.New("Start.Vars cannot be combined with an inventory; set the variables there")

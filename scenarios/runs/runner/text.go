@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
@@ -27,7 +28,7 @@ func resultLine(r execute.Result) string {
 		s += "; PostgreSQL: " + result.DatabaseCounts(d)
 	}
 	if n := len(r.Summary.Warnings); n > 0 {
-		s += "; " + wording.Count(n, "warning")
+		s += "; " + textfmt.Pluralize(n, "warning")
 	}
 	return s
 }

@@ -17,16 +17,7 @@ import (
 
 // storyInventory is a small Pigsty site: etcd, and a PostgreSQL cluster with a virtual IP that
 // depends on etcd.
-const storyInventory = `all:
-  children:
-    etcd:
-      hosts:
-        10.10.10.10: { etcd_seq: 1 }
-        10.10.10.11: { etcd_seq: 2 }
-        10.10.10.12: { etcd_seq: 3 }
-      vars:
-        etcd_cluster: etcd
-    pg-test:
+const storyInventory = rig.BuiltInInventory + `    pg-test:
       hosts:
         10.10.10.21: { pg_seq: 1, pg_role: primary }
         10.10.10.22: { pg_seq: 2, pg_role: replica }

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
@@ -192,7 +193,7 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 	i := slices.Index(names, words[0])
 	if i < 0 {
 		hint := wording.Suggest(words[0], names)
-		if _, near := command.Nearest(words[0], names); !near && n != f.at["run"] {
+		if _, near := textfmt.Nearest(words[0], names); !near && n != f.at["run"] {
 			hint = `for another program, write "shell: ` + wording.FirstLine(line) + `"`
 		}
 		f.fail(n, "%q is not an etcdrill command for a cluster; %s", words[0], hint)

@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
@@ -13,7 +14,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
-	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/target"
@@ -62,7 +62,7 @@ func (f *reader) refusal(n *yaml.Node) {
 	}
 	if name := f.text(n); name != "" && !slices.Contains(names, name) {
 		hint := "docs/reference/safeguards.md lists them"
-		if near, ok := command.Nearest(name, names); ok {
+		if near, ok := textfmt.Nearest(name, names); ok {
 			hint = "did you mean " + near + "?"
 		}
 		f.fail(n, "there is no safeguard %q; %s", name, hint)

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
-	"github.com/etcdrill/etcdrill/sop/command"
 )
 
 // IsYAML reports whether a path has the extension of a YAML file.
@@ -80,7 +80,7 @@ func nearestFile(path string) string {
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	if near, ok := command.Nearest(base, names); ok {
+	if near, ok := textfmt.Nearest(base, names); ok {
 		return "; did you mean " + dir + near + "?"
 	}
 	return ""

@@ -235,11 +235,7 @@ func withEtcdctl(ctx context.Context, g *fault.Ground, call func(clientv3.Cluste
 		return err
 	}
 	defer c.Close()
-	cluster, ok := c.(clientv3.Cluster)
-	if !ok {
-		return fmt.Errorf("%w: this client cannot change members", errors.ErrUnsupported)
-	}
-	return retry(ctx, func() error { return call(cluster) }) // etcd refuses changes for five seconds after its start
+	return retry(ctx, func() error { return call(c) }) // etcd refuses changes for five seconds after its start
 }
 
 // AddMember adds a member that nobody starts, as "learner" or as "voter".

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // A Moment is a point of the run without faults at which a fault can start.
@@ -160,12 +162,7 @@ func (f Fault) stopsVoter() bool {
 type Trial []Fault
 
 // Specs returns the fault specs.
-func (t Trial) Specs() (specs []string) {
-	for _, f := range t {
-		specs = append(specs, f.String())
-	}
-	return specs
-}
+func (t Trial) Specs() []string { return textfmt.Strings(t) }
 
 // String returns the fault specs, separated by commas.
 func (t Trial) String() string { return strings.Join(t.Specs(), ",") }

@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -52,11 +53,11 @@ func callOf(a host.Act) ([]string, error) {
 		if a.KeepAccess {
 			function = "rewrite_file"
 		}
-		return []string{function, a.Path, or(a.Owner, "root"), or(a.Group, "root"), octal(a.Mode.Perm())}, absolute(a.Path)
+		return []string{function, a.Path, cmp.Or(a.Owner, "root"), cmp.Or(a.Group, "root"), octal(a.Mode.Perm())}, absolute(a.Path)
 	case host.RemoveFile:
 		return []string{"remove_file", a.Path}, absolute(a.Path)
 	case host.MakeDir:
-		return []string{"make_dir", a.Path, or(a.Owner, "root"), or(a.Group, "root"), octal(a.Mode.Perm())}, absolute(a.Path)
+		return []string{"make_dir", a.Path, cmp.Or(a.Owner, "root"), cmp.Or(a.Group, "root"), octal(a.Mode.Perm())}, absolute(a.Path)
 	case host.Systemctl:
 		return systemctl(a)
 	case host.SetAside:
@@ -119,7 +120,7 @@ func callOf(a host.Act) ([]string, error) {
 		}
 		return []string{"replay_log", a.Program, a.DataDir, a.WALDir, a.Work, a.Segment, strconv.FormatInt(a.Offset, 10), a.Path}, errors.Join(bad...)
 	case host.CopyDir:
-		call := []string{"copy_dir", a.From, a.Path, a.Work, or(a.Owner, "root"), or(a.Group, "root")}
+		call := []string{"copy_dir", a.From, a.Path, a.Work, cmp.Or(a.Owner, "root"), cmp.Or(a.Group, "root")}
 		return call, errors.Join(deep(a.From), deep(a.Path), deep(a.Work))
 	case host.LinkDir:
 		call := []string{"link_dir", path.Clean(a.Path), a.Target, a.Aside}
@@ -165,13 +166,6 @@ func systemctl(a host.Systemctl) ([]string, error) {
 		words = append(words, "--no-block")
 	}
 	return words, nil
-}
-
-func or(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }
 
 func octal[T ~uint32](mode T) string { return fmt.Sprintf("%04o", uint32(mode)) }

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/sop/internal/system/platform"
 )
 
@@ -82,7 +83,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a directory for control sockets: %w", err)
 	}
-	lock, _ := lockDir(dir) // where locks do not work, the process ID has to do
+	lock, _ := localfile.LockDir(dir) // where locks do not work, the process ID has to do
 	c := &Client{config: config, dir: dir, lock: lock, limit: connectionLimit(), links: map[string]*link{}, starts: make(chan func())}
 	c.logins.places = make(chan struct{}, parallelLogins)
 	c.ctx, c.stop = context.WithCancel(context.Background())
@@ -112,23 +113,11 @@ func sweep(temp string) {
 			continue
 		}
 		// The owner may be alive in another PID namespace.
-		if lock, err := lockDir(dir); !errors.Is(err, unix.EWOULDBLOCK) {
+		if lock, err := localfile.LockDir(dir); !errors.Is(err, unix.EWOULDBLOCK) {
 			_ = os.RemoveAll(dir) // on failure, the next run tries again
 			_ = lock.Close()
 		}
 	}
-}
-
-// lockDir locks a directory until the result is closed.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
 }
 
 // Host returns a host for observations and changes. Calls with the same name share one

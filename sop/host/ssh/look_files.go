@@ -154,7 +154,7 @@ func (a *reading) found(value []byte) error {
 		case aside && !deep:
 			since, err := time.Parse("20060102T150405Z", stamp)
 			if err != nil {
-				if since, err = unixTime(r[4]); err != nil {
+				if since, err = UnixTime(r[4]); err != nil {
 					return err
 				}
 				since = since.Truncate(time.Second)
@@ -168,7 +168,7 @@ func (a *reading) found(value []byte) error {
 			d.Entries = append(d.Entries, top)
 		}
 		if !aside && kind != "d" {
-			written, err := unixTime(r[4])
+			written, err := UnixTime(r[4])
 			if err != nil {
 				return err
 			}

@@ -31,7 +31,7 @@ func (a *reading) readStats(text []byte) error {
 	return records(bytes.ReplaceAll(text, []byte(statSeparator), []byte{0}), fields, func(r []string) error {
 		bits, badMode := strconv.ParseUint(r[mode], 8, 32)
 		length, badSize := strconv.ParseUint(r[size], 10, 63)
-		changed, badTime := unixTime(r[ctime])
+		changed, badTime := UnixTime(r[ctime])
 		if err := errors.Join(badMode, badSize, badTime); err != nil {
 			return fmt.Errorf("stat of %s: %w", r[name], err)
 		}

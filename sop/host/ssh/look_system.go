@@ -11,7 +11,7 @@ import (
 func (a *reading) clock(value string) error {
 	up, now, _ := strings.Cut(value, " ")
 	var err error
-	if a.facts.Clock, err = unixTime(now); err != nil {
+	if a.facts.Clock, err = UnixTime(now); err != nil {
 		return err
 	}
 	ticks, err := strconv.ParseInt(up, 10, 64)
@@ -31,8 +31,8 @@ func (a *reading) duration(value string) error {
 	return errors.Join(badFirst, badLast)
 }
 
-// unixTime parses seconds since 1970, with an optional fraction.
-func unixTime(text string) (time.Time, error) {
+// UnixTime parses seconds since 1970, with an optional fraction.
+func UnixTime(text string) (time.Time, error) {
 	sec, frac, _ := strings.Cut(text, ".")
 	s, err := strconv.ParseInt(sec, 10, 64)
 	if err != nil {

@@ -456,14 +456,6 @@ func (e *Client) Watchers(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-func (e *Client) Fsync(ctx context.Context) (d time.Duration, err error) {
-	err = e.call(ctx, "fsync", local, func(c *Cluster, p *Process, _ time.Time) error {
-		d = c.Fsync[p.ID]
-		return nil
-	})
-	return d, err
-}
-
 func (e *Client) Auth() pb.AuthClient   { return authClient{e: e} }
 func (e *Client) KV() clientv3.KV       { return clientv3.NewKVFromKVClient(kvClient{e: e}, nil) }
 func (e *Client) Lease() clientv3.Lease { return leaseClient{e: e} }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -73,7 +74,7 @@ func (m *Machine) runPython(t host.Trial) host.Tried {
 
 // bind is an etcd that listens on some peer URLs, and has no certificate for its client URL.
 func (m *Machine) bind(urls string) host.Tried {
-	for _, url := range settings.Items(urls) {
+	for _, url := range textfmt.Items(urls) {
 		if _, taken := m.Listeners[view.EndpointPort(url)]; taken {
 			return host.Tried{Status: 1, Said: "listen tcp " + view.WithoutScheme(url) + ": bind: address already in use"}
 		}

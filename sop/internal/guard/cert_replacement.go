@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -222,7 +222,7 @@ func CheckNamesKept(v view.View, p view.KeyPair, old, next *x509.Certificate) er
 // urlsInUse returns the URLs at which a pair may be presented: the member's own, and the known clients' endpoints.
 func urlsInUse(v view.View, p view.KeyPair) []string {
 	values := view.InstallationOn(v, p.Host).Next.Values
-	peerURLs := append(settings.Items(values["listen-peer-urls"]), v.PeerURL(p.Host))
+	peerURLs := append(textfmt.Items(values["listen-peer-urls"]), v.PeerURL(p.Host))
 	if p.Role == view.PeerRole {
 		return peerURLs
 	}
@@ -230,7 +230,7 @@ func urlsInUse(v view.View, p view.KeyPair) []string {
 		return nil
 	}
 	urls := slices.Concat([]string{v.ClientURL(p.Host)},
-		settings.Items(values["listen-client-urls"]), settings.Items(values["listen-metrics-urls"]))
+		textfmt.Items(values["listen-client-urls"]), textfmt.Items(values["listen-metrics-urls"]))
 	if isPresentedToPeers(v, p) {
 		urls = append(urls, peerURLs...)
 	}

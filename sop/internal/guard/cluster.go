@@ -375,10 +375,15 @@ func clocksAgreeWithin(most time.Duration) plan.Safeguard {
 // ServingSafeguards returns the safeguards of a procedure that depends only on the member list and on a
 // cluster that accepts writes. The subject may be missing, pending, dead, or already in the inventory.
 func ServingSafeguards(subject ...string) []plan.Safeguard {
-	return []plan.Safeguard{
+	return ClusterServes(NothingPending(subject...), InventoryAgrees(subject...), NoAlarm())
+}
+
+// ClusterServes returns the safeguards that one cluster, the recorded one, serves requests, followed
+// by more. Unlike ServingSafeguards, they allow pending members and alarms.
+func ClusterServes(more ...plan.Safeguard) []plan.Safeguard {
+	return append([]plan.Safeguard{
 		InventoryValid(), NotManagedByKubeadm(), CredentialsValid(), QuorumHolds(), OneCluster(), ClusterIDAsRecorded(), SameMemberList(),
-		NothingPending(subject...), InventoryAgrees(subject...), NoAlarm(),
-	}
+	}, more...)
 }
 
 // RollingSafeguards returns the safeguards of a procedure that restarts the members one by one. Each

@@ -26,11 +26,11 @@ func CheckSettingsHarmless(v view.View, name string, c settings.Config) error {
 // CheckPeerNames checks a peer's certificate against the names that some settings allow.
 func CheckPeerNames(values settings.Values, cert *x509.Certificate) error {
 	accepts := func(hostname string) bool { return cert.VerifyHostname(hostname) == nil }
-	if allowed := values[allowedCN]; allowed != "" && !slices.Contains(settings.Items(allowed), cert.Subject.CommonName) {
+	if allowed := values[allowedCN]; allowed != "" && !slices.Contains(textfmt.Items(allowed), cert.Subject.CommonName) {
 		return fmt.Errorf("%s allows %s, and its certificate has the common name %s",
 			settings.Lookup(allowedCN), allowed, cert.Subject.CommonName)
 	}
-	if allowed := values[allowedHostname]; allowed != "" && !slices.ContainsFunc(settings.Items(allowed), accepts) {
+	if allowed := values[allowedHostname]; allowed != "" && !slices.ContainsFunc(textfmt.Items(allowed), accepts) {
 		return fmt.Errorf("%s allows %s, and its certificate has none of these names",
 			settings.Lookup(allowedHostname), allowed)
 	}
@@ -138,7 +138,7 @@ func checkClientURLKept(v view.View, name string, c settings.Config) error {
 		return nil // unit-configuration reports the error
 	}
 	isDiscoverableNow := s.Alive && slices.ContainsFunc(s.Member.ClientURLs, leadsToMember)
-	if !isDiscoverableNow || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
+	if !isDiscoverableNow || slices.ContainsFunc(textfmt.Items(c.Values[key]), leadsToMember) {
 		return nil
 	}
 	return &plan.Refusal{

@@ -122,9 +122,7 @@ func WithInventorySafeguards(traits plan.ProcedureTraits, v view.View, pl plan.P
 	// A host that only lacks a password must not be taken for a dead one.
 	hosts := slices.Clone(pl.Subjects)
 	if slices.ContainsFunc(slices.Concat(pl.Needs, pl.Reached), func(s plan.Safeguard) bool { return slices.Contains(reachabilitySafeguards, s.Name) }) {
-		for _, h := range v.Wanted.Hosts {
-			hosts = append(hosts, h.Name)
-		}
+		hosts = append(hosts, v.Wanted.HostNames()...)
 	}
 	if s := sudoWorks(hosts); s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)

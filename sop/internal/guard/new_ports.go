@@ -52,7 +52,7 @@ func RoutesOfNewMembers(v view.View, joining []string) (all []Route) {
 
 // originOfRun returns the host from which this run connects to a member; see ssh.Client.Through.
 func originOfRun(v view.View, member string) string {
-	if !v.Caller().Tunnel {
+	if !v.Caller.Tunnel {
 		return ""
 	}
 	if _, isListed := v.Wanted.Host(member); isListed {

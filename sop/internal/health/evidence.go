@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/health/service"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -18,10 +17,7 @@ import (
 // Evidence returns what was seen of the member on a host that may explain a failure: differences
 // in its identity, its data in another directory, its failed connections, and the state of its service.
 func Evidence(v view.View, s view.MemberState) []advice.Note {
-	var lines []string
-	for _, c := range Differences(v, s) {
-		lines = append(lines, c.String())
-	}
+	lines := textfmt.Strings(Differences(v, s))
 	if misplaced := MisplacedData(v, s); misplaced != "" && !s.Alive {
 		lines = append(lines, misplaced)
 	}
@@ -30,9 +26,7 @@ func Evidence(v view.View, s view.MemberState) []advice.Note {
 	} else if runsSteadily(v, s) && !s.Report.Answers() {
 		lines = append(lines, FailedConnection{"the admin host", v.ClientURL(s.Host), s.Report.Problem}.String())
 	}
-	for _, c := range FailedPeerConnections(v, s.Host) {
-		lines = append(lines, c.String())
-	}
+	lines = append(lines, textfmt.Strings(FailedPeerConnections(v, s.Host))...)
 	seen := advice.SeenOn(s.Host, lines...)
 	isStillTroubled := IsTroubled(s) && s.FormerCrash.Line == ""
 	if isStillTroubled || MemberService(v, s).WhyNotStarted() != "" {
@@ -70,7 +64,7 @@ func HasJustStarted(v view.View, s view.MemberState) bool {
 func MemberService(v view.View, s view.MemberState) service.Service {
 	in, spec, facts := view.InstallationOn(v, s.Host), v.Spec(s.Host), v.HostOrZero(s.Host).Facts
 	q := host.Service{Name: in.Unit, Unit: in.Unit, PID: s.Unit.PID, Dirs: view.DataDirs(spec)}
-	for _, output := range settings.Items(in.Next.Values["log-outputs"]) {
+	for _, output := range textfmt.Items(in.Next.Values["log-outputs"]) {
 		if path.IsAbs(output) {
 			q.Logs = append(q.Logs, output)
 		}

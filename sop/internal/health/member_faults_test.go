@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
@@ -235,7 +235,7 @@ func TestWhetherMembersAreSilentOnTheirOwnHosts(t *testing.T) {
 func TestTheEvidenceAboutAMember(t *testing.T) {
 	has := func(text string) func(string, *site, bool) {
 		return viewtest.RowsOn(t, C, func(v view.View, s view.MemberState) bool {
-			return strings.Contains(strings.Join(advice.NoteStrings(Evidence(v, s)), "\n"), text)
+			return strings.Contains(strings.Join(textfmt.Strings(Evidence(v, s)), "\n"), text)
 		})
 	}
 	row := has(oldDir)

@@ -51,8 +51,8 @@ func takesPlaceOf(v view.View, s view.MemberState, p host.Process) bool {
 		return file == v.LayoutOn(s.Host).Conf
 	}
 	listens := slices.Concat(
-		settings.Items(cmp.Or(given["listen-client-urls"], "http://127.0.0.1:2379")),
-		settings.Items(cmp.Or(given["listen-peer-urls"], "http://127.0.0.1:2380")))
+		textfmt.Items(cmp.Or(given["listen-client-urls"], "http://127.0.0.1:2379")),
+		textfmt.Items(cmp.Or(given["listen-peer-urls"], "http://127.0.0.1:2380")))
 	return slices.ContainsFunc(listens, func(url string) bool { return blocksMember(v, s, url) })
 }
 

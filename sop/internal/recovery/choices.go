@@ -78,7 +78,7 @@ func (p Paused) worthKeeping(instances, compared []Instance) (kept []Instance) {
 	slices.SortStableFunc(withData, func(a, b Instance) int {
 		return cmp.Or(
 			cmp.Compare(len(doubtsAbout(a, compared)), len(doubtsAbout(b, compared))),
-			compareBool(p.canLead(b), p.canLead(a)),
+			view.CompareBools(p.canLead(b), p.canLead(a)),
 			comparePreference(b, a),
 		)
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
@@ -70,7 +71,7 @@ func (i Instance) LacksItsTag() bool {
 
 // DescribeFence says who has fenced some instances, and how. They have the same kind of fence.
 func DescribeFence(alike ...Instance) string {
-	switch names, fence := joinInstances(alike), alike[0].Fence; {
+	switch names, fence := strings.Join(textfmt.Strings(alike), " and "), alike[0].Fence; {
 	case alike[0].IsExcluded():
 		return names + " is excluded, because it may have other rows than the primary. " +
 			"It stays fenced, with its Patroni stopped, until it has a new copy of the data"
@@ -86,14 +87,6 @@ func DescribeFence(alike ...Instance) string {
 	default:
 		return fence.By + " has fenced " + names + " with the tag nofailover, which prevents a failover"
 	}
-}
-
-func joinInstances(all []Instance) string {
-	var names []string
-	for _, i := range all {
-		names = append(names, i.String())
-	}
-	return strings.Join(names, " and ")
 }
 
 // SetDataAside is the advice that reinitializes an excluded instance. It moves the contents of the data directory,

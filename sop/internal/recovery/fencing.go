@@ -2,7 +2,9 @@ package recovery
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -118,7 +120,7 @@ func (r Return) SilentRivals() []Instance {
 		return nil
 	}
 	return slices.SortedStableFunc(slices.Values(filter(r.Unfenced, Instance.IsSilent)), func(a, b Instance) int {
-		return compareBool(a.isUpstreamOf(r.Primary), b.isUpstreamOf(r.Primary)) // the likely primary comes last
+		return view.CompareBools(a.isUpstreamOf(r.Primary), b.isUpstreamOf(r.Primary)) // the likely primary comes last
 	})
 }
 
@@ -193,7 +195,7 @@ func (p Paused) MayFailOverUnasked(v view.View) bool {
 func (r Return) DescribeFences() (lines []string) {
 	add := func(instances []Instance, how string) {
 		if len(instances) > 0 {
-			lines = append(lines, how+": "+joinInstances(instances))
+			lines = append(lines, how+": "+strings.Join(textfmt.Strings(instances), " and "))
 		}
 	}
 	add(r.Tag, "to be fenced with the tag nofailover")

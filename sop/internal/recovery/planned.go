@@ -192,7 +192,7 @@ func (s Scope) ShutdownCommands() (all []advice.Command) {
 // LeaderFirst returns the instances in the order in which they are stopped.
 func (s Scope) LeaderFirst() []Instance {
 	return slices.SortedStableFunc(slices.Values(s.Instances), func(a, b Instance) int {
-		return compareBool(b.leads(), a.leads())
+		return view.CompareBools(b.leads(), a.leads())
 	})
 }
 

@@ -3,6 +3,8 @@ package recovery
 import (
 	"cmp"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // choose is the rule: an instance may lead only if its WAL contains the WAL of every other instance.
@@ -54,31 +56,21 @@ func whyNotContained(leader, other Instance) reason {
 // that has been acted on stays, and the last primary has the replication slots.
 func comparePreference(a, b Instance) int {
 	return cmp.Or(
-		compareBool(a.runsAsPrimary(), b.runsAsPrimary()),
-		compareBool(a.standing.isElected, b.standing.isElected),
+		view.CompareBools(a.runsAsPrimary(), b.runsAsPrimary()),
+		view.CompareBools(a.standing.isElected, b.standing.isElected),
 		CompareWAL(a, b),
-		compareBool(a.IsPrimary(), b.IsPrimary()),
-		compareBool(a.standing.isLastPrimary, b.standing.isLastPrimary),
-		compareBool(a.wroteItsWAL(), b.wroteItsWAL()),
+		view.CompareBools(a.IsPrimary(), b.IsPrimary()),
+		view.CompareBools(a.standing.isLastPrimary, b.standing.isLastPrimary),
+		view.CompareBools(a.wroteItsWAL(), b.wroteItsWAL()),
 		cmp.Compare(a.failoverPriority(), b.failoverPriority()),
 		cmp.Compare(len(a.Data.Slots), len(b.Data.Slots)),
-		compareBool(a.standing.ledInSnapshot, b.standing.ledInSnapshot),
-		compareBool(a.isUp(), b.isUp()),
-		compareBool(!a.Streams(), !b.Streams()),
+		view.CompareBools(a.standing.ledInSnapshot, b.standing.ledInSnapshot),
+		view.CompareBools(a.isUp(), b.isUp()),
+		view.CompareBools(!a.Streams(), !b.Streams()),
 	)
 }
 
 // CompareWAL orders instances by timeline and position. That does not prove that one contains the other.
 func CompareWAL(a, b Instance) int {
 	return cmp.Or(cmp.Compare(a.WAL.Timeline, b.WAL.Timeline), cmp.Compare(a.WAL.End, b.WAL.End))
-}
-
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
 }

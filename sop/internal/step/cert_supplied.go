@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -49,7 +50,7 @@ func isMeantToReplace(p view.KeyPair, v view.View, stored, current *x509.Certifi
 		return false
 	}
 	isNewer := stored.NotBefore.After(current.NotBefore)
-	addsNames := len(missingFrom(certs.Names(current), certs.Names(stored))) > 0
+	addsNames := len(textfmt.Without(certs.Names(stored), certs.Names(current))) > 0
 	if certs.HasKey(stored, current.PublicKey) && (isNewer || addsNames) {
 		return true
 	}
@@ -93,10 +94,6 @@ func IsOnlyCopy(p view.KeyPair, v view.View) bool {
 	last := v.Admin.RecordedCerts.Renewed[p.FileName(v)]
 	isRecorded := last.Replaces == "" && stored.Equal(certs.Leaf(last.Cert))
 	return KeyIsInPKI(p, v) && !isRecorded && !stored.Equal(certs.Leaf(p.CertOnHost(v)))
-}
-
-func missingFrom(have, wanted []string) []string {
-	return slices.DeleteFunc(slices.Clone(wanted), func(name string) bool { return slices.Contains(have, name) })
 }
 
 // HasSuppliedCerts reports whether files/pki has a certificate to install for each pair of a host.
@@ -220,7 +217,7 @@ func WarnOfSuppliedCerts(pl *plan.Plan, v view.View, h string) {
 		}
 		supplied, current := certs.Leaf(cert), certs.Leaf(p.CertOnHost(v))
 		var changes string
-		if lost := missingFrom(certs.Names(supplied), certs.Names(current)); len(lost) > 0 {
+		if lost := textfmt.Without(certs.Names(current), certs.Names(supplied)); len(lost) > 0 {
 			changes = "; it lacks these names of the present one: " + strings.Join(lost, ", ")
 		}
 		if !bytes.Equal(supplied.RawIssuer, current.RawIssuer) {

@@ -20,7 +20,7 @@ import (
 func hasTarget(a plan.CopyTarget) plan.Condition {
 	return guard.OnHost(a.Host, func(v view.View, facts host.Facts) error {
 		of := plan.ScrapedMember(v, a.Member)
-		p := plan.TargetPath(v, a.Dir, of)
+		p := plan.TargetPath(a.Dir, of)
 		f := facts.Files[p]
 		if f.Exists && (f.Problem != "" || bytes.Contains(f.Content, []byte(of.Host))) {
 			return nil
@@ -89,10 +89,10 @@ func unknownTargetUpdates(v view.View, on, dir string) []plan.Step {
 func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
 	in := view.InstallationOn(v, h)
 	wanted := config.Scraped{Name: in.Wanted.Name, Host: h}
-	to := plan.TargetPath(v, dir, wanted)
+	to := plan.TargetPath(dir, wanted)
 	for _, name := range slices.Concat([]string{in.Name}, v.RolloutOn(h).Names) {
 		old := config.Scraped{Name: name, Host: h}
-		from := plan.TargetPath(v, dir, old)
+		from := plan.TargetPath(dir, old)
 		f := v.HostOrZero(on).Facts.Files[from]
 		content, err := config.TargetLike(f.Content, old, wanted)
 		if err != nil { // there is no such target
@@ -116,7 +116,7 @@ func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
 // renumberTarget gives the target of the member on h the new address of its host.
 func renumberTarget(v view.View, on, dir, h string) []plan.Step {
 	name := v.MemberName(h)
-	file := plan.TargetPath(v, dir, config.Scraped{Name: name})
+	file := plan.TargetPath(dir, config.Scraped{Name: name})
 	f := v.HostOrZero(on).Facts.Files[file]
 	for _, c := range v.AddressChangesOn(h) {
 		old := config.Scraped{Name: name, Host: c.Old}

@@ -116,7 +116,7 @@ func withWayOutOfPause(v view.View, p health.PostgresView, problem PostgresProbl
 func isKeptDownByUser(v view.View, p health.PostgresView) bool {
 	var instances []recovery.Instance
 	for _, name := range p.Hosts {
-		instances = append(instances, instanceOn(v, name))
+		instances = append(instances, InstanceOn(v, name))
 	}
 	return recovery.IsKeptDownByUser(instances)
 }
@@ -198,12 +198,13 @@ func wasRecovered(v view.View, name string) bool {
 	if !v.ReadsPostgresData {
 		return false
 	}
-	i := instanceOn(v, name)
+	i := InstanceOn(v, name)
 	mayStart := i.PatroniRuns || (!v.OnlyRepairs && !staysStopped(v, name))
 	return i.Data.Config != nil && !i.IsRetired() && mayStart
 }
 
-func instanceOn(v view.View, name string) recovery.Instance {
+// InstanceOn reads the instance that the managed Patroni of a host runs.
+func InstanceOn(v view.View, name string) recovery.Instance {
 	h := v.HostOrZero(name)
 	return recovery.ReadInstance(v, h, h.ManagedPatroni())
 }
@@ -218,7 +219,7 @@ func instanceOfCluster(v view.View, name, cluster string) recovery.Instance {
 			}
 		}
 	}
-	return instanceOn(v, name)
+	return InstanceOn(v, name)
 }
 
 func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {

@@ -2,6 +2,7 @@ package step
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -76,4 +77,16 @@ func ReloadUnitBeforeRestart(h string, restarted plan.Condition) plan.Step {
 	s := DaemonReload(h)
 	s.Until = plan.AnyOf(restarted, s.Until)
 	return s
+}
+
+// Soak waits on a host for a condition that takes the soak time.
+func Soak(h string, soak time.Duration, until plan.Condition) plan.Step {
+	return plan.Step{
+		ID:       plan.StepSoak,
+		Title:    "soak",
+		Host:     h,
+		Until:    until,
+		Patience: plan.Settling,
+		Longer:   soak,
+	}
 }

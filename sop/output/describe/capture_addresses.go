@@ -39,15 +39,10 @@ func freeAddress(taken map[string]bool) string {
 // withOwnAddress replaces another address of a host in one of its URLs. A host name stays.
 func (c *capturer) withOwnAddress(h capture.Host, url string) string {
 	inURL := view.HostOfURL(url)
-	isHostName := !isAddress(inURL) && inURL != "localhost"
+	isHostName := view.IsHostName(inURL) && inURL != "localhost"
 	if isHostName || inURL == h.Address {
 		return url
 	}
 	c.noteUnknown("the second address of %s in its URLs", h.Name)
 	return strings.Replace(url, inURL, h.Address, 1)
-}
-
-func isAddress(name string) bool {
-	_, err := netip.ParseAddr(name)
-	return err == nil
 }

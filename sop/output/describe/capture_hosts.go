@@ -34,12 +34,12 @@ func (c *capturer) addHost(v view.View, name string) *capture.Host {
 	}
 	hv, seen := v.Host(name)
 	h := capture.Host{Name: name}
-	if !isAddress(hv.Facts.System.Hostname) {
+	if view.IsHostName(hv.Facts.System.Hostname) {
 		h.Hostname = hv.Facts.System.Hostname
 	}
 	peer := view.HostOfURL(v.PeerURL(name))
 	candidates := slices.Concat([]string{name, v.Spec(name).IP, peer, hv.Listen, v.Spec(name).Addr}, v.ResolvedAddresses[peer], hv.Facts.Addrs)
-	if i := slices.IndexFunc(candidates, isAddress); i >= 0 {
+	if i := slices.IndexFunc(candidates, func(name string) bool { return !view.IsHostName(name) }); i >= 0 {
 		h.Address = candidates[i]
 	}
 	if !seen || !hv.Reachable() {

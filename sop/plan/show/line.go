@@ -37,7 +37,7 @@ func AsLogin(command string) Line {
 			return advice.StatusAsRoot()
 		}
 		spec, err := ssh.SpecOf(v.Spec(host))
-		if err != nil || v.Caller().Embedded {
+		if err != nil || v.Caller.Embedded {
 			spec = ssh.Spec{Addr: host}
 		}
 		spec.Become = false

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -27,11 +28,11 @@ func (h History) Unfinished() (last view.UnfinishedRun) {
 		for _, r := range run {
 			switch r.ActKind {
 			case plan.ActRemoveMember:
-				last.Removed = withHost(last.Removed, r.ActHost)
+				last.Removed = textfmt.AppendNew(last.Removed, r.ActHost)
 			case plan.ActAddLearner:
-				last.Added = withHost(last.Added, r.ActHost)
+				last.Added = textfmt.AppendNew(last.Added, r.ActHost)
 			case plan.ActAddToInventory:
-				last.Listed = withHost(last.Listed, r.ActHost)
+				last.Listed = textfmt.AppendNew(last.Listed, r.ActHost)
 			}
 		}
 		if HasFinished(run) {
@@ -46,13 +47,6 @@ func orNil(run view.UnfinishedRun) *view.UnfinishedRun {
 		return nil
 	}
 	return &run
-}
-
-func withHost(hosts []string, h string) []string {
-	if h == "" || slices.Contains(hosts, h) {
-		return hosts
-	}
-	return append(hosts, h)
 }
 
 func changesMembers(r Record) bool {

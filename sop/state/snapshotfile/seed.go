@@ -2,12 +2,9 @@ package snapshotfile
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
-	"os"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -24,7 +21,7 @@ func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file 
 	if err != nil || seed.Empty == nil && len(seed.Edits) == 0 {
 		return backup.SHA256, err
 	}
-	if sum, err = FileSHA256(file); err != nil {
+	if sum, err = localfile.SHA256(file); err != nil {
 		return "", err
 	}
 	if seed.Empty == nil && sum != backup.SHA256 {
@@ -35,16 +32,4 @@ func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file 
 	}
 	saved, err := VerifySnapshot(file)
 	return saved.FileSHA, err
-}
-
-// FileSHA256 returns the SHA-256 of a file, in hex.
-func FileSHA256(file string) (string, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	sum := sha256.New()
-	_, err = io.Copy(sum, f)
-	return hex.EncodeToString(sum.Sum(nil)), err
 }

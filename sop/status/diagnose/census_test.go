@@ -16,6 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -143,7 +144,7 @@ func TestEveryPatroniWaitsForEtcd(t *testing.T) {
 		require.NotContains(t, dueIDs(c.status()), "patroni-start-fails", "they are starting")
 		time.Sleep(time.Minute)
 		d := diagnosesByID(c.status())["patroni-start-fails"]
-		require.Contains(t, strings.Join(advice.NoteStrings(d.Evidence), "\n"), "INFO: waiting on etcd")
+		require.Contains(t, strings.Join(textfmt.Strings(d.Evidence), "\n"), "INFO: waiting on etcd")
 	})
 }
 

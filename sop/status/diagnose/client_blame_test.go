@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -119,7 +120,7 @@ func TestOtherNamespaceIsNamed(t *testing.T) {
 		const difference, key = "has the namespace /db/", "/db/pg-test/members/pg-test-2"
 		m := c.World.Machines[fake.PgHosts[1]]
 		m.Replace(config.PatroniPath, "namespace: /pg/", "namespace: /db/")
-		require.Contains(t, advice.NoteStrings(c.diagnosis("patroni-inconsistent", m.Name).Evidence)[0], difference)
+		require.Contains(t, textfmt.Strings(c.diagnosis("patroni-inconsistent", m.Name).Evidence)[0], difference)
 
 		m.Patroni.Elsewhere = true
 		c.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte("{}")}

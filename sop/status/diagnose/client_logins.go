@@ -150,5 +150,5 @@ func disableAuthChoice(v view.View, condition string) advice.Choice {
 
 // setUpEtcdctl gives etcdctl the endpoints, a certificate and root's login.
 func setUpEtcdctl(v view.View) advice.Command {
-	return advice.Shell(`eval "$(` + plan.FormatCommand(v.Caller(), v, advice.Run(advice.TargetClientEnv)) + `)"`)
+	return advice.Shell(`eval "$(` + plan.FormatCommand(v.Caller, v, advice.Run(advice.TargetClientEnv)) + `)"`)
 }

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 )
@@ -77,11 +77,11 @@ func TestTriggerIsCheckedOnAReplica(t *testing.T) {
 		m := c.World.Machines[fake.PgHosts[1]]
 		m.Replace(config.VIPManagerPath, `"pg-test-2"`, "db2")
 		d := c.diagnosis("client-fails", m.Name)
-		require.Contains(t, advice.NoteStrings(d.Evidence)[0], "trigger-value db2, but Patroni is named pg-test-2")
+		require.Contains(t, textfmt.Strings(d.Evidence)[0], "trigger-value db2, but Patroni is named pg-test-2")
 		require.Contains(t, d.Remedy[0], "restart vip-manager")
 
 		m.Replace(config.VIPManagerPath, "/pg/pg-test/leader", "/pg/other/leader")
-		require.Contains(t, advice.NoteStrings(c.diagnosis("client-fails", m.Name).Evidence)[0],
+		require.Contains(t, textfmt.Strings(c.diagnosis("client-fails", m.Name).Evidence)[0],
 			"trigger-key /pg/other/leader, but Patroni's leader key is /pg/pg-test/leader")
 	})
 }
@@ -135,8 +135,8 @@ func TestLockoutQuotesOneHostAndNoReplicationError(t *testing.T) {
 			"FATAL:  could not connect to the primary server: port 5432 failed: Connection refused\n"+
 			"ERROR: connection to etcd failed\n")
 		first, second := c.diagnosis("client-cannot-connect", fake.PgHosts[0]), c.diagnosis("client-cannot-connect", fake.PgHosts[1])
-		require.Len(t, advice.NoteStrings(first.Evidence), 1)
-		require.Contains(t, advice.NoteStrings(first.Evidence)[0], "connection to etcd failed")
-		require.Empty(t, advice.NoteStrings(second.Evidence))
+		require.Len(t, textfmt.Strings(first.Evidence), 1)
+		require.Contains(t, textfmt.Strings(first.Evidence)[0], "connection to etcd failed")
+		require.Empty(t, textfmt.Strings(second.Evidence))
 	})
 }

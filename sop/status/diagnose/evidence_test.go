@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -54,7 +55,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 		}
 		d := diagnosesByID(v)[health.QuorumLost]
 		require.Equal(g.T, "The cause is not known.", d.Cause)
-		require.Empty(g.T, advice.NoteStrings(d.Evidence))
+		require.Empty(g.T, textfmt.Strings(d.Evidence))
 
 		for problem, cause := range map[string]string{
 			"connection refused":        "The cause is not known: a connection to a peer port is refused.",
@@ -65,7 +66,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 			v.HostOrZero(fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem
 			d = diagnosesByID(v)[health.QuorumLost]
 			require.Equal(g.T, cause, d.Cause)
-			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, advice.NoteStrings(d.Evidence))
+			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, textfmt.Strings(d.Evidence))
 		}
 
 		dials := v.HostOrZero(fake.Hosts[0]).Facts.Dials
@@ -115,7 +116,7 @@ func TestMembersThatExitAreNotJustStartedAgain(t *testing.T) {
 		due := fake.Due(c.status())
 		require.Equal(g.T, health.QuorumLost, due[0].Rule.ID)
 		require.Empty(g.T, due[0].Commands())
-		require.Contains(g.T, strings.Join(advice.NoteStrings(due[0].Evidence), "\n"), "permission denied")
+		require.Contains(g.T, strings.Join(textfmt.Strings(due[0].Evidence), "\n"), "permission denied")
 		require.Contains(g.T, due[1].Commands()[0].Shell, "chown")
 		require.Regexp(g.T, `(?s)also +no quorum.*Do not restore.*run .*chown`, c.requireOneItem(20))
 	})

@@ -30,7 +30,7 @@ func RawFindings(v view.View) []string {
 			}
 		}
 		all = append(all, cmp.Or(WhyRejected(v), "no etcd member answers"))
-		return append(all, advice.NoteStrings(setAsideNotes(v))...)
+		return append(all, textfmt.Strings(setAsideNotes(v))...)
 	}
 	for _, s := range statusSafeguards(v) {
 		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) {
@@ -41,12 +41,12 @@ func RawFindings(v view.View) []string {
 		all = append(all, "drift: "+f.why)
 	}
 	ofVIPs := slices.Concat(describeVIPs(step.MisplacedVIPs(v)), step.VIPManagerProblems(v))
-	all = slices.Concat(all, advice.NoteStrings(step.DescribeOverrides(v)), advice.NoteStrings(ofVIPs))
+	all = slices.Concat(all, textfmt.Strings(step.DescribeOverrides(v)), textfmt.Strings(ofVIPs))
 	all = append(all, procedure.RotationFindings(v.Admin)...)
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}
-	return append(all, advice.NoteStrings(slices.Concat(voterCountNotes(v), slowDisks(v), setAsideNotes(v)))...)
+	return append(all, textfmt.Strings(slices.Concat(voterCountNotes(v), slowDisks(v), setAsideNotes(v)))...)
 }
 
 // WhyRejected explains why the members reject our requests. It is empty if they accept

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -108,7 +109,7 @@ func TestHealthSlowIsNotUnreachable(t *testing.T) {
 		v := examine(6 * time.Second)
 		require.Equal(g.T, slow, dueIDs(v))
 		require.True(g.T, report.ReportOf(v).Quorum)
-		require.Contains(g.T, strings.Join(advice.NoteStrings(report.ReportOf(v).Unknown), "\n"), "/metrics could not be read")
+		require.Contains(g.T, strings.Join(textfmt.Strings(report.ReportOf(v).Unknown), "\n"), "/metrics could not be read")
 
 		v = examine(time.Hour)
 		require.Equal(g.T, append([]string{"quorum-lost"}, slow...), dueIDs(v))

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -100,7 +100,7 @@ func TestFailedPatroniIsQuotedWithItsSource(t *testing.T) {
 		d := diagnosesByID(c.status())["client-fails"]
 		require.Equal(t, fake.PgHosts[1], d.Host)
 		require.Equal(t, "Patroni exits with the error that it has logged.", d.Cause)
-		require.Contains(t, advice.NoteStrings(d.Evidence)[1], "(journalctl -u patroni.service): ValueError: ******** is no port")
+		require.Contains(t, textfmt.Strings(d.Evidence)[1], "(journalctl -u patroni.service): ValueError: ******** is no port")
 	})
 }
 
@@ -136,7 +136,7 @@ func TestMemberThatLogsToAFileIsQuoted(t *testing.T) {
 		}, h)
 		d := diagnosesByID(c.status())["member-stopped"]
 		require.Equal(t, "etcd exits with the error that it has logged.", d.Cause)
-		require.Contains(t, advice.NoteStrings(d.Evidence), "etcd on "+h+" has logged (/var/log/etcd.log): something new")
+		require.Contains(t, textfmt.Strings(d.Evidence), "etcd on "+h+" has logged (/var/log/etcd.log): something new")
 	})
 }
 
@@ -281,7 +281,7 @@ func TestDeclinedStartOfAMemberIsQuoted(t *testing.T) {
 		}, h)
 		d := diagnosesByID(c.status())["member-stopped"]
 		require.Contains(t, d.Cause, "A unit that it requires has failed")
-		require.Contains(t, strings.Join(advice.NoteStrings(d.Evidence), "\n"), "Dependency failed for etcd.service")
+		require.Contains(t, strings.Join(textfmt.Strings(d.Evidence), "\n"), "Dependency failed for etcd.service")
 	})
 }
 
@@ -317,7 +317,7 @@ func TestSilentVIPManagerIsExplainedByItsFile(t *testing.T) {
 		state := host.ServiceState{Result: "exit-code", Logs: []host.Log{{Source: host.JournalLog, Text: "\n"}}}
 		c.amend(func(_ string, q host.Question, f *host.Facts) { reportService(q, f, config.VIPManagerUnit, state) }, h)
 		v := c.status()
-		evidence := strings.Join(advice.NoteStrings(diagnosesByID(v)["client-fails"].Evidence), "\n")
+		evidence := strings.Join(textfmt.Strings(diagnosesByID(v)["client-fails"].Evidence), "\n")
 		require.Contains(t, evidence, "has logged no error")
 		require.Contains(t, evidence, config.VIPManagerPath+" on "+h+": ")
 		require.NotContains(t, report.ReportOf(v).Text(), "hush")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 )
@@ -44,7 +44,7 @@ func TestReplicaThatCannotFollowItsPrimary(t *testing.T) {
 				d, isFound := diagnosesByID(c.status())["postgres-replica-stuck"]
 				require.Equal(t, row.seen != "", isFound)
 				if isFound {
-					require.Contains(t, advice.NoteStrings(d.Evidence)[0], row.seen)
+					require.Contains(t, textfmt.Strings(d.Evidence)[0], row.seen)
 					require.Contains(t, d.Choices[0].Commands[0], "reinit pg-test pg-test-2 --force")
 					require.NotEmpty(t, d.Choices[0].OnlyIf)
 					require.NotEmpty(t, d.Choices[0].Loses)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -23,7 +23,7 @@ func TestSettingsThatCannotBeFollowedAreReported(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.WithClients(3)
 			g.World.Machines[name].Replace(config.PatroniPath, "etcd3:", row.edited)
-			unchecked := strings.Join(advice.NoteStrings(diagnose.UncheckedIn(g.Examine()).Others), "\n")
+			unchecked := strings.Join(textfmt.Strings(diagnose.UncheckedIn(g.Examine()).Others), "\n")
 			op := g.Operator()
 			op.Runner.Waive = []string{"spare"}
 			result, _ := op.Do(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}) // only its plan matters

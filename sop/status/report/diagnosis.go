@@ -59,7 +59,7 @@ func (d Diagnosis) Text() string {
 // Diagnose returns the known failures that a View shows, in the order in which to repair
 // them. The commands of their remedies are written for the caller's shell.
 func Diagnose(v view.View, caller advice.Caller) []Diagnosis {
-	v = view.WithCaller(v, caller)
+	v.Caller = caller
 	return diagnosesOf(entriesOf(diagnose.ApplyRules(v), v, caller))
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -21,7 +21,7 @@ func TestStatusHasALineForPostgres(t *testing.T) {
 		r, text := g.Status(g.Operator())
 		require.Contains(t, text, line)
 		require.False(t, r.NeedsAction(), text)
-		require.Empty(t, advice.NoteStrings(r.PostgresImpact))
+		require.Empty(t, textfmt.Strings(r.PostgresImpact))
 
 		g.World.Machines[primary].Replace(config.PatroniPath, "etcd3:", "etcd:")
 		r, text = g.Status(g.Operator())

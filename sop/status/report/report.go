@@ -60,7 +60,7 @@ func ReportOf(v view.View) Report { return ReportFor(v, advice.Caller{}) }
 
 // ReportFor summarizes a View, with remedies that the caller can paste.
 func ReportFor(v view.View, caller advice.Caller) Report {
-	v = view.WithCaller(v, caller)
+	v.Caller = caller
 	n := v.Votes()
 	s := Report{
 		Inventory: v.Inventory.Path, Group: v.Wanted.Name, Voters: n.Voters, Alive: n.Alive(), Spare: v.SpareVoters(),

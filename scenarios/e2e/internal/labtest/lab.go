@@ -16,16 +16,7 @@ import (
 )
 
 // ThreeHosts is an inventory of Host10 to Host12.
-const ThreeHosts = `all:
-  children:
-    etcd:
-      hosts:
-        10.10.10.10: { etcd_seq: 1 }
-        10.10.10.11: { etcd_seq: 2 }
-        10.10.10.12: { etcd_seq: 3 }
-      vars:
-        etcd_cluster: etcd
-`
+const ThreeHosts = rig.BuiltInInventory
 
 // OneHost is an inventory of Host10.
 const OneHost = `all:

@@ -56,10 +56,7 @@ func Sorted(names []string) []string {
 func RequireConsistent(t *testing.T, rig *rig.Rig) {
 	t.Helper()
 	v := Observe(t, rig)
-	var wanted []string
-	for _, h := range v.Wanted.Hosts {
-		wanted = append(wanted, h.Name)
-	}
+	wanted := v.Wanted.HostNames()
 	require.Equal(t, Voters(v), Sorted(wanted), "inventory and members")
 	require.Empty(t, v.Learners())
 	for _, m := range v.Members {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -58,7 +59,7 @@ func (g *Cluster) look(t *testing.T) *State {
 		}
 		last = s
 		for {
-			require.NoError(t, Pause(t.Context(), time.Second/2))
+			require.NoError(t, wait.Sleep(t.Context(), time.Second/2))
 			if restless := g.restless(t); len(restless) == 0 {
 				break
 			}

@@ -1,11 +1,12 @@
 package labtest
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 // Chain is t.Run for subtests that depend on earlier ones. A failure stops the parent test.
@@ -16,22 +17,12 @@ func Chain(t *testing.T, name string, f func(t *testing.T)) {
 	}
 }
 
-// Pause waits for a duration, or until the context ends.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
 // Eventually polls until a condition holds. The timeout is long because it only guards against
 // a hang.
 func Eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !holds(); {
 		require.True(t, time.Now().Before(deadline), "%s", what)
-		require.NoError(t, Pause(t.Context(), 20*time.Millisecond))
+		require.NoError(t, wait.Sleep(t.Context(), 20*time.Millisecond))
 	}
 }

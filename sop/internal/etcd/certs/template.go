@@ -5,6 +5,8 @@ import (
 	"crypto/x509/pkix"
 	"net"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // Default returns Pigsty's template for a member.
@@ -57,11 +59,7 @@ func Covers(c, other *x509.Certificate) bool {
 
 // Names returns the IP addresses and DNS names of a certificate.
 func Names(c *x509.Certificate) []string {
-	var names []string
-	for _, ip := range c.IPAddresses {
-		names = append(names, ip.String())
-	}
-	return append(names, c.DNSNames...)
+	return append(textfmt.Strings(c.IPAddresses), c.DNSNames...)
 }
 
 func addNames(t *x509.Certificate, names ...string) {

@@ -47,13 +47,15 @@ type RaftLog struct {
 	Vote   uint64
 	Commit uint64 // commit index as the member knew it; later entries may be committed too
 	Torn   bool   // the last record is incomplete, as after a crash
+	// OwnRemoval is the index of the entry that removes the log's member from its cluster, or
+	// zero. etcd cannot force a member to form a cluster once it has applied that entry.
+	OwnRemoval uint64
 
 	runs     []run          // terms of the entries that were read, in order
 	entries  Entries        // those that were read
 	snapshot uint64         // index of the last raft snapshot that was read
 	restored bool           // it begins at a snapshot
 	written  bool           // an entry that was read may be a change by a client
-	removal  uint64         // index of the entry that removes its own member, or zero
 	changes  []memberChange // among the entries that were read
 	dir      string         // directory of the segments
 	segment  string         // name of the last segment
@@ -92,10 +94,6 @@ func LastSnapshot(l RaftLog) uint64 {
 	}
 	return l.snapshot
 }
-
-// OwnRemoval returns the index of the entry that removes the log's member from its cluster, or
-// zero. etcd cannot force a member to form a cluster once it has applied that entry.
-func OwnRemoval(l RaftLog) uint64 { return l.removal }
 
 // reaches reports whether the entries were read back to the commit index.
 func (l RaftLog) reaches() bool { return len(l.runs) > 0 && l.runs[0].from <= max(l.Commit, 1) }
@@ -338,15 +336,15 @@ func (r *logReader) take(rec record) error {
 		}
 		l.entries.put(n[3], n[2], rec.data)
 		l.written = l.written || isClientChange(n[1], n[3], rec.data)
-		if n[3] <= l.removal { // a new leader has replaced it
-			l.removal = 0
+		if n[3] <= l.OwnRemoval { // a new leader has replaced it
+			l.OwnRemoval = 0
 		}
 		l.changes = slices.DeleteFunc(l.changes, func(replaced memberChange) bool { return replaced.index >= n[3] })
 		if n[1] == changesMembers {
 			change := parseMemberChange(n[3], payload(rec.data))
 			l.changes = append(l.changes, change)
 			if change.kind == removesNode && change.member == l.Member {
-				l.removal = n[3]
+				l.OwnRemoval = n[3]
 			}
 		}
 		return r.entry(Position{Term: n[2], Index: n[3]})

@@ -137,7 +137,7 @@ func TestOwnRemoval(t *testing.T) {
 	} {
 		log, err := readSegments(c.log)
 		require.NoError(t, err, name)
-		require.Equal(t, c.index, OwnRemoval(log), name)
+		require.Equal(t, c.index, log.OwnRemoval, name)
 	}
 }
 

@@ -21,11 +21,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// An Access is a sop.Access, which documents the fields.
+// An Access holds the network path and the credentials for connections to members.
 type Access struct {
-	TLS            func() (*tls.Config, error)
+	// TLS finds the client certificate. It is called for each request until it returns one,
+	// because createCluster creates the CA.
+	TLS func() (*tls.Config, error)
+	// User and Password are used only if the cluster has authentication enabled.
 	User, Password string
-	Network        DialFunc
+	Way            DialFunc // nil uses this machine's network
 	Options        []grpc.DialOption
 }
 
@@ -47,7 +50,7 @@ func (a Access) Dialer() func(ctx context.Context, endpoint string) (*Conn, erro
 			grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 5 * time.Second,
 				Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 200 * time.Millisecond}}),
 		)}
-		c, err := Dial(settings, endpoint, a.Network)
+		c, err := Dial(settings, endpoint, a.Way)
 		if err != nil || a.Password == "" {
 			return c, err
 		}
@@ -60,7 +63,7 @@ func (a Access) Dialer() func(ctx context.Context, endpoint string) (*Conn, erro
 		}
 		_ = c.Close() // nothing was written through it
 		settings.Username, settings.Password = a.User, a.Password
-		return Dial(settings, endpoint, a.Network)
+		return Dial(settings, endpoint, a.Way)
 	}
 }
 
@@ -106,7 +109,8 @@ func unreachable(err error) bool {
 // A DialFunc opens a TCP connection. If it is nil, this machine's network is used.
 type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
-func (w DialFunc) connect(ctx context.Context, address string) (net.Conn, error) {
+// Connect calls w, unless it is nil.
+func (w DialFunc) Connect(ctx context.Context, address string) (net.Conn, error) {
 	if w == nil {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	}
@@ -190,7 +194,7 @@ func checkReachable(timeout time.Duration, endpoint string, network DialFunc) er
 		ctx, stop = context.WithTimeout(ctx, timeout)
 		defer stop()
 	}
-	c, err := network.connect(ctx, strings.TrimPrefix(strings.TrimPrefix(endpoint, "https://"), "http://"))
+	c, err := network.Connect(ctx, strings.TrimPrefix(strings.TrimPrefix(endpoint, "https://"), "http://"))
 	if err != nil {
 		return err
 	}
@@ -206,7 +210,7 @@ type localAddrs struct {
 // recording returns a DialFunc that records the local address of each connection.
 func (l *localAddrs) recording(network DialFunc) DialFunc {
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		c, err := network.connect(ctx, address)
+		c, err := network.Connect(ctx, address)
 		if err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()

@@ -37,17 +37,17 @@ etcd_debugging_mvcc_watcher_total 7
 	m := &Conn{endpoint: web.URL, keptWeb: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}} //nolint:gosec // a test's own server
 
-	d, err := m.Fsync(t.Context())
+	h, err := m.Health(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, 16*time.Millisecond, d, "the lower bound of the bucket of the 990th")
+	require.Equal(t, 16*time.Millisecond, h.Fsync, "the lower bound of the bucket of the 990th")
 	n, err := m.Watchers(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 7, n)
 
 	body = "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"+Inf\"} 0\n"
-	d, err = m.Fsync(t.Context())
+	h, err = m.Health(t.Context())
 	require.NoError(t, err)
-	require.Zero(t, d, "no sync yet")
+	require.Zero(t, h.Fsync, "no sync yet")
 	_, err = m.Watchers(t.Context())
 	require.ErrorContains(t, err, "number of watchers")
 
@@ -86,7 +86,7 @@ grpc_server_handled_total{grpc_code="Unavailable",grpc_method="Watch",grpc_type=
 	_, err = m.Watchers(t.Context())
 	require.ErrorContains(t, err, "read metrics")
 	status = http.StatusForbidden
-	_, err = m.Fsync(t.Context())
+	_, err = m.Health(t.Context())
 	require.ErrorContains(t, err, "403")
 }
 

@@ -32,12 +32,6 @@ func (m *Conn) watchers(ctx context.Context, metric string) (int, error) {
 	return watchers, err
 }
 
-// Fsync implements sop.Etcd.
-func (m *Conn) Fsync(ctx context.Context) (time.Duration, error) {
-	h, err := m.Health(ctx)
-	return h.Fsync, err
-}
-
 // Health is what a member's metrics say about its disk and its links.
 type Health struct {
 	Fsync  time.Duration // lower bound for the 99th percentile of its WAL fsyncs

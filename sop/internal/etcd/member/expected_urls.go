@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/system/hostlocal"
 )
@@ -103,7 +103,7 @@ func (s *urlSurvey) count(n *node) {
 }
 
 func (s *urlSurvey) mayListenOn(n *node, port string) bool {
-	urls := settings.Items(n.Reading.Values[s.listenKey])
+	urls := textfmt.Items(n.Reading.Values[s.listenKey])
 	return len(urls) == 0 || hasPort(urls, port)
 }
 

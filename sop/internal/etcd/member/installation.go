@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -117,10 +118,10 @@ func (in Installation) Configured() (config.Member, error) {
 	m := config.Member{
 		Name: v["name"], DataDir: v["data-dir"], WALDir: v["wal-dir"], Token: v["initial-cluster-token"], State: v["initial-cluster-state"],
 		PeerURL: v["initial-advertise-peer-urls"], ClientURL: v["advertise-client-urls"],
-		ListenPeer: settings.Items(v["listen-peer-urls"]), ListenClient: settings.Items(v["listen-client-urls"]),
+		ListenPeer: textfmt.Items(v["listen-peer-urls"]), ListenClient: textfmt.Items(v["listen-client-urls"]),
 		CAFile: v["trusted-ca-file"], CertFile: v["cert-file"], KeyFile: v["key-file"],
 	}
-	for _, item := range settings.Items(v["initial-cluster"]) {
+	for _, item := range textfmt.Items(v["initial-cluster"]) {
 		name, url, _ := strings.Cut(item, "=")
 		m.Initial = append(m.Initial, config.Peer{Name: strings.TrimSpace(name), URL: strings.TrimSpace(url)})
 	}
@@ -138,13 +139,13 @@ func (in Installation) RunsWithDefaults() bool {
 		return false
 	}
 	isShared := func(url string) bool { return !parseEndpoint(url).loopback() }
-	return !slices.ContainsFunc(settings.Items(in.Running.Values[peerURLs]+","+in.Running.Values["listen-peer-urls"]), isShared)
+	return !slices.ContainsFunc(textfmt.Items(in.Running.Values[peerURLs]+","+in.Running.Values["listen-peer-urls"]), isShared)
 }
 
 // describesMember distinguishes a member's settings from those that a package brings, which
 // have no URL that another host could use.
 func describesMember(v settings.Values) bool {
-	return slices.ContainsFunc(settings.Items(v[peerURLs]+","+v[clientURLs]+","+v["initial-cluster"]), func(item string) bool {
+	return slices.ContainsFunc(textfmt.Items(v[peerURLs]+","+v[clientURLs]+","+v["initial-cluster"]), func(item string) bool {
 		return !parseEndpoint(item[strings.Index(item, "=")+1:]).local()
 	})
 }

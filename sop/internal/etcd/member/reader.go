@@ -168,7 +168,7 @@ func (r *Reader) Start() Start {
 	if u.ConfPath != "" {
 		u.Args = append(slices.Clip(u.Args), "--config-file="+u.ConfPath)
 	}
-	r.fail(s.command(u.Binary, u.Options(nil), r.Layout.Binary))
+	r.fail(s.command(u.Binary, u.Options(), r.Layout.Binary))
 	if s.Binary == "" && r.Layout.Form == config.YAML && u.ConfPath == "" { // so that a waiver still has this file checked
 		s.Args = append(s.Args, "--config-file="+r.Layout.Conf)
 	}

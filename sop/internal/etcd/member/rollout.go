@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 )
 
@@ -191,7 +191,7 @@ func PortOf(url string) int {
 func WithPorts(list string, from []int, to ...int) string {
 	var all []string
 	for _, port := range to {
-		for _, url := range settings.Items(list) {
+		for _, url := range textfmt.Items(list) {
 			if slices.Contains(from, PortOf(url)) {
 				url = WithPort(url, port)
 			}

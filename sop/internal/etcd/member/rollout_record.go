@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 )
 
 // A Rollout records on a member's host what the rollout of a change has to clean up, because nothing
@@ -154,7 +154,7 @@ func shareRecordedPorts(nodes []*node) {
 
 // PortsInUse returns those of some ports that are in one of some lists of URLs.
 func PortsInUse(ports []int, lists ...string) []int {
-	urls := settings.Items(strings.Join(lists, ","))
+	urls := textfmt.Items(strings.Join(lists, ","))
 	return slices.DeleteFunc(slices.Clone(ports), func(port int) bool {
 		return !slices.ContainsFunc(urls, func(url string) bool { return PortOf(url) == port })
 	})

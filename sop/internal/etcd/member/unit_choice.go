@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 )
 
 // unitPatterns find units with other names, also after their files were removed.
@@ -75,7 +75,7 @@ func (c unitChoice) choose(others []Reading, peerURLs []string) Reading {
 
 // NamesAnyPeer reports whether the member's initial-cluster has the address and port of one of some URLs.
 func (in Reading) NamesAnyPeer(urls []string) bool {
-	return slices.ContainsFunc(settings.Items(in.Values["initial-cluster"]), func(item string) bool {
+	return slices.ContainsFunc(textfmt.Items(in.Values["initial-cluster"]), func(item string) bool {
 		_, url, _ := strings.Cut(item, "=")
 		named := parseEndpoint(url)
 		return named.host != "" && slices.ContainsFunc(urls, func(url string) bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/memo"
 	"github.com/etcdrill/etcdrill/sop/internal/system/hostlocal"
@@ -43,7 +44,7 @@ func isIP(host string) bool {
 
 // firstRemote returns the first URL of a list that other hosts can use, or else the first.
 func firstRemote(list string) string {
-	all := append(settings.Items(list), "")
+	all := append(textfmt.Items(list), "")
 	return all[max(0, slices.IndexFunc(all, func(u string) bool { return !parseEndpoint(u).local() }))]
 }
 
@@ -57,8 +58,8 @@ const VersionPage = "/version"
 // UnadvertisedURLs returns the host's own listen-client-urls with a port that no advertised client URL
 // and no peer URL has. A proxy may forward to them.
 func UnadvertisedURLs(v settings.Values) []string {
-	others := settings.Items(v[clientURLs] + "," + v[peerURLs] + "," + v["listen-peer-urls"])
-	return slices.DeleteFunc(settings.Items(v["listen-client-urls"]), func(listen string) bool {
+	others := textfmt.Items(v[clientURLs] + "," + v[peerURLs] + "," + v["listen-peer-urls"])
+	return slices.DeleteFunc(textfmt.Items(v["listen-client-urls"]), func(listen string) bool {
 		e := parseEndpoint(listen)
 		isOwn := e.local() || slices.ContainsFunc(others, func(u string) bool { return parseEndpoint(u).host == e.host })
 		return e.host == "" || !isOwn || hasPort(others, e.port)

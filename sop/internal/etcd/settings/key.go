@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // A Class says how a setting relates to the cluster.
@@ -157,7 +159,7 @@ func (k Key) Parse(text string) (string, error) {
 		return "", fmt.Errorf("%s must begin with simple or jwt, not %q", k, kind)
 	}
 	if k.Name == "cipher-suites" {
-		for _, name := range Items(text) {
+		for _, name := range textfmt.Items(text) {
 			if _, known := tlsutil.GetCipherSuite(name); !known {
 				return "", fmt.Errorf("%s has the unknown cipher suite %q", k, name)
 			}
@@ -183,14 +185,14 @@ func (k Key) Parse(text string) (string, error) {
 		}
 		return d.String(), nil
 	case URLs:
-		for _, item := range Items(text) {
+		for _, item := range textfmt.Items(text) {
 			if u, err := url.Parse(item); err != nil || !slices.Contains([]string{"http", "https", "unix", "unixs"}, u.Scheme) {
 				return "", fmt.Errorf("%s must be a comma-separated list of URLs, not %q", k, text)
 			}
 		}
 		fallthrough
 	case List:
-		return strings.Join(Items(text), ","), nil
+		return strings.Join(textfmt.Items(text), ","), nil
 	}
 	return text, nil
 }
@@ -233,7 +235,7 @@ func (k Key) YAML(text string) string {
 		d, _ := time.ParseDuration(text) // it is canonical
 		return strconv.FormatInt(int64(d), 10)
 	case List:
-		items := Items(text)
+		items := textfmt.Items(text)
 		for i := range items {
 			items[i] = strconv.Quote(items[i])
 		}
@@ -247,7 +249,7 @@ func (k Key) YAML(text string) string {
 func (k Key) Equal(a, b string) bool {
 	a, b = cmp.Or(a, k.Default), cmp.Or(b, k.Default)
 	if k.Type == List || k.Type == URLs {
-		return slices.Equal(slices.Sorted(slices.Values(Items(a))), slices.Sorted(slices.Values(Items(b))))
+		return slices.Equal(slices.Sorted(slices.Values(textfmt.Items(a))), slices.Sorted(slices.Values(textfmt.Items(b))))
 	}
 	return a == b
 }
@@ -259,22 +261,11 @@ func (k Key) Files(text string) []string {
 	}
 	var files []string
 	if k.Name == "auth-token" { // jwt,pub-key=FILE,priv-key=FILE,sign-method=RS256
-		for _, option := range Items(text) {
+		for _, option := range textfmt.Items(text) {
 			if name, file, _ := strings.Cut(option, "="); name == "pub-key" || name == "priv-key" {
 				files = append(files, file)
 			}
 		}
 	}
 	return files
-}
-
-// Items splits a comma-separated value.
-func Items(text string) []string {
-	var items []string
-	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
 }

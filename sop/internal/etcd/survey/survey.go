@@ -14,11 +14,11 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/system/hostlocal"
 )
 
@@ -180,7 +180,7 @@ func (s Survey) add(ctx context.Context, c *Cluster, members []member.Listed) (h
 
 func (h *Host) initialCluster() (all []member.Listed) {
 	urls := map[string][]string{}
-	for _, item := range settings.Items(h.Reading.Values["initial-cluster"]) {
+	for _, item := range textfmt.Items(h.Reading.Values["initial-cluster"]) {
 		if name, u, ok := strings.Cut(item, "="); ok {
 			urls[name] = append(urls[name], u)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health/service"
 )
@@ -167,7 +167,7 @@ func TestEvidenceAndCause(t *testing.T) {
 			s := situation{Unit: host.Unit{Active: "active", PID: 7}}
 			s.Began, s.UTCOffset = now.Add(-time.Hour), 2*60*60
 			c.prepare(&s)
-			seen, cause := strings.Join(advice.NoteStrings(s.service().Evidence()), "\n"), s.service().Cause().Cause
+			seen, cause := strings.Join(textfmt.Strings(s.service().Evidence()), "\n"), s.service().Cause().Cause
 			require.Contains(t, seen, c.seen)
 			require.NotRegexp(t, "earlier|hush", seen)
 			require.Equal(t, c.seen == "", seen == "", seen)

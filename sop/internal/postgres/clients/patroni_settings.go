@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/memo"
 )
 
@@ -102,7 +103,7 @@ func entries(mapping *yaml.Node, seen map[*yaml.Node]bool) map[string]*yaml.Node
 	all := map[string]*yaml.Node{}
 	var merged []*yaml.Node
 	for pair := range slices.Chunk(mapping.Content, 2) {
-		key, value := pair[0], withoutAlias(pair[1])
+		key, value := pair[0], config.WithoutAlias(pair[1])
 		switch {
 		case key.ShortTag() != "!!merge":
 			all[key.Value] = value
@@ -113,7 +114,7 @@ func entries(mapping *yaml.Node, seen map[*yaml.Node]bool) map[string]*yaml.Node
 		}
 	}
 	for _, from := range merged {
-		for name, value := range entries(withoutAlias(from), seen) {
+		for name, value := range entries(config.WithoutAlias(from), seen) {
 			if all[name] == nil {
 				all[name] = value
 			}
@@ -122,20 +123,13 @@ func entries(mapping *yaml.Node, seen map[*yaml.Node]bool) map[string]*yaml.Node
 	return all
 }
 
-func withoutAlias(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
-	}
-	return n
-}
-
 func textOf(n *yaml.Node) string {
 	if n.Kind != yaml.SequenceNode {
 		return n.Value
 	}
 	var items []string
 	for _, item := range n.Content {
-		items = append(items, withoutAlias(item).Value)
+		items = append(items, config.WithoutAlias(item).Value)
 	}
 	return strings.Join(items, ",")
 }

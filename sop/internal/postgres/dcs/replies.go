@@ -69,17 +69,14 @@ func (m Member) Fresh(clock time.Time, d time.Duration) bool {
 
 // A Cluster is the state of all instances, as one instance read it from etcd.
 type Cluster struct {
-	Leader   string // name; "" when there is none
-	Timeline int    // the leader's timeline; 0 if not reported
-	Members  []Listed
-	Paused   bool
+	Leader  string // name; "" when there is none
+	Members []Listed
 }
 
 // A Listed is one instance of a Cluster.
 type Listed struct {
 	Name     string
 	Role     string // leader, standby_leader, replica, sync_standby, quorum_standby
-	State    string
 	Host     string // PostgreSQL host; "" if not reported
 	Timeline int
 }
@@ -90,11 +87,9 @@ func ParseCluster(body []byte) (Cluster, error) {
 		Members []struct {
 			Name     string          `json:"name"`
 			Role     string          `json:"role"`
-			State    string          `json:"state"`
 			Host     string          `json:"host"`
 			Timeline json.RawMessage `json:"timeline"` // a number, or "unknown"
 		} `json:"members"`
-		Pause bool `json:"pause"`
 	}
 	if err := json.Unmarshal(body, &r); err != nil {
 		return Cluster{}, fmt.Errorf("%w: %w", ErrReply, err)
@@ -102,12 +97,12 @@ func ParseCluster(body []byte) (Cluster, error) {
 	if r.Members == nil {
 		return Cluster{}, fmt.Errorf("%w: it lacks members", ErrReply)
 	}
-	c := Cluster{Paused: r.Pause}
+	var c Cluster
 	for _, m := range r.Members {
 		if m.Name == "" || m.Role == "" {
 			return Cluster{}, fmt.Errorf("%w: a member without name or role", ErrReply)
 		}
-		l := Listed{Name: m.Name, Role: m.Role, State: m.State, Host: m.Host}
+		l := Listed{Name: m.Name, Role: m.Role, Host: m.Host}
 		if json.Unmarshal(m.Timeline, &l.Timeline) != nil || l.Timeline < 0 {
 			l.Timeline = 0
 		}
@@ -115,7 +110,7 @@ func ParseCluster(body []byte) (Cluster, error) {
 			if c.Leader != "" {
 				return Cluster{}, fmt.Errorf("%w: two leaders, %s and %s", ErrReply, c.Leader, l.Name)
 			}
-			c.Leader, c.Timeline = l.Name, l.Timeline
+			c.Leader = l.Name
 		}
 		c.Members = append(c.Members, l)
 	}

@@ -66,15 +66,14 @@ const cluster = `{"members": [
 func TestParseCluster(t *testing.T) {
 	c, err := ParseCluster([]byte(cluster))
 	require.NoError(t, err)
-	require.Equal(t, Cluster{Leader: "pg-test-1", Timeline: 3, Members: []Listed{
-		{Name: "pg-test-1", Role: "leader", State: "running", Host: "10.10.10.21", Timeline: 3},
-		{Name: "pg-test-2", Role: "quorum_standby", State: "streaming", Host: "10.10.10.22", Timeline: 3},
-		{Name: "pg-test-3", Role: "replica", State: "stopped"},
+	require.Equal(t, Cluster{Leader: "pg-test-1", Members: []Listed{
+		{Name: "pg-test-1", Role: "leader", Host: "10.10.10.21", Timeline: 3},
+		{Name: "pg-test-2", Role: "quorum_standby", Host: "10.10.10.22", Timeline: 3},
+		{Name: "pg-test-3", Role: "replica"},
 	}}, c)
 	c, err = ParseCluster([]byte(`{"members": [], "pause": true}`))
 	require.NoError(t, err)
 	require.Empty(t, c.Leader)
-	require.True(t, c.Paused)
 	for _, bad := range []string{``, `{}`, `{"members": [{"name": "a"}]}`, `{"members": [{"name": "a", "role": "leader"}, {"name": "b", "role": "leader"}]}`} {
 		_, err := ParseCluster([]byte(bad))
 		require.ErrorIs(t, err, ErrReply, bad)

@@ -16,7 +16,6 @@ const (
 	StateRestartFailed          = "restart failed"
 	StateStopping               = "stopping"
 	StateStopped                = "stopped"
-	StateStopFailed             = "stop failed"
 	StateCrashed                = "crashed"
 )
 
@@ -24,8 +23,6 @@ const (
 const (
 	// StateStreaming is a running replica that receives WAL from another instance.
 	StateStreaming = "streaming"
-	// StateUnknown means that PostgreSQL runs as far as Patroni knows, and that Patroni's query has failed.
-	StateUnknown = "unknown"
 )
 
 // The roles of an instance. Patroni goes on reporting the last role of one that has stopped.
@@ -33,7 +30,5 @@ const (
 	RolePrimary       = "primary"
 	RoleStandbyLeader = "standby_leader"
 	RoleReplica       = "replica"
-	RolePromoted      = "promoted"      // the promotion has been asked for
-	RoleDemoted       = "demoted"       // it was the primary, and has not been started as a replica yet
 	RoleUninitialized = "uninitialized" // its data directory is empty
 )

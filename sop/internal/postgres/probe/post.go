@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/keypair"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -95,7 +96,7 @@ func forwardPost(ctx context.Context, h host.Host, url, body string, c host.HTTP
 
 func readKeyPair(ctx context.Context, h host.Host, c host.HTTPCredentials) (tls.Certificate, error) {
 	key := cmp.Or(c.Key, c.Cert)
-	names := appendOnce([]string{c.Cert}, key)
+	names := textfmt.AppendNew([]string{c.Cert}, key)
 	facts, err := h.Look(ctx, host.Question{Files: names})
 	if err != nil {
 		return tls.Certificate{}, err

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -194,7 +195,7 @@ func (p *Prober) explainSilence(ctx context.Context, h host.Host, requests []Req
 		if !silent[i] {
 			continue
 		}
-		q.Dial = appendOnce(q.Dial, r.Address())
+		q.Dial = textfmt.AppendNew(q.Dial, r.Address())
 		if s := r.Handshake(); s.CA != "" && !slices.Contains(q.TLS, s) {
 			q.TLS = append(q.TLS, s)
 		}

@@ -133,10 +133,3 @@ var ErrNeedsRoot = errors.New("only root can read the client's certificate or lo
 func notChecked(why error) Result {
 	return Result{Outcome: NotChecked, Reason: why.Error(), NeedsRoot: errors.Is(why, ErrNeedsRoot)}
 }
-
-func appendOnce(list []string, s string) []string {
-	if slices.Contains(list, s) {
-		return list
-	}
-	return append(list, s)
-}

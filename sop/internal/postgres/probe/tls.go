@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 )
@@ -27,8 +28,8 @@ func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Reque
 		t := host.Trial{User: r.Opener.User, Group: r.Opener.Group, Groups: r.Opener.Groups}
 		for _, name := range []string{r.CA, r.Cert, r.Key} {
 			if r.UsesTLS() && path.IsAbs(name) {
-				q.Files = appendOnce(q.Files, name)
-				t.Reads = appendOnce(t.Reads, name)
+				q.Files = textfmt.AppendNew(q.Files, name)
+				t.Reads = textfmt.AppendNew(t.Reads, name)
 			}
 		}
 		if t.User == "" || len(t.Reads) == 0 {
