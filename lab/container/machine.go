@@ -183,7 +183,7 @@ type Drop struct {
 }
 
 // Lose makes the machine's packet filter drop exactly the given incoming traffic. It replaces
-// all earlier rules, including those of Block.
+// all earlier rules, including those of RejectPort.
 func (m *Machine) Lose(ctx context.Context, drops ...Drop) error {
 	var rules strings.Builder
 	// The rules are replaced atomically, in one transaction.

@@ -13,8 +13,7 @@
 //	err = pki.Dir(dir).SavePair("etcd-1", pair)
 //
 // Creating a second CA because the first is missing would lock the members out of
-// each other. So NewCA is only for empty hosts, and Save never overwrites a CA. For
-// a running cluster, Verifies checks that the CA signed the members' certificates.
+// each other. So NewCA is only for empty hosts, and Save never overwrites a CA.
 //
 // A CA is replaced in three phases, which the code calls strides: trust the new
 // CA, sign with it, and retire the old one. See rotation.go.

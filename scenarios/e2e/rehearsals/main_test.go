@@ -9,7 +9,6 @@ import (
 
 const (
 	h10 = labtest.Host10
-	h11 = labtest.Host11
 	h12 = labtest.Host12
 	h13 = labtest.Host13
 	h14 = labtest.Host14
