@@ -35,6 +35,11 @@ func exitf(status int, format string, args ...any) error {
 	return exit(status, fmt.Errorf(format, args...))
 }
 
+// A reportedError repeats the result that a call has printed. Main leaves it out; Mage prints every error.
+type reportedError struct{ error }
+
+func (e reportedError) Unwrap() error { return e.error }
+
 // exitText exits with a text that was laid out for the terminal.
 func exitText(status int, text string) error {
 	return exit(status, errors.New(strings.TrimRight(text, "\n")))
@@ -64,6 +69,15 @@ var verdictStatus = map[result.Verdict]int{
 	result.Violation: output.ExitFailed,
 	result.Unknown:   output.ExitUndecided,
 	result.Infra:     output.ExitInfrastructure,
+}
+
+// rehearsed is judged for a rehearsal. Without an error, its last lines are the verdict and the next command.
+func rehearsed(ctx context.Context, verdict result.Verdict, err error) error {
+	failure := judged(ctx, verdict, err)
+	if failure == nil || err != nil || ctx.Err() != nil {
+		return failure
+	}
+	return exit(ExitStatus(failure), reportedError{failure})
 }
 
 // judged picks the exit status of a drill, a rehearsal or a scenario run.

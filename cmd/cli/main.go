@@ -46,7 +46,7 @@ func start() command.Request {
 	}
 	request, err := command.Read(append(mageOptions(), os.Args[1:]...), targets)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
+		fmt.Fprintln(os.Stderr, command.WithHelp(err, Current().called()))
 		os.Exit(output.ExitUsage)
 	}
 	os.Args = append(os.Args[:1:1], request.Words...)
@@ -107,7 +107,9 @@ func (p Program) runAll(request command.Request) (status int) {
 		if err == nil {
 			continue
 		}
-		fmt.Fprintln(p.Stderr, "Error:", err)
+		if !errors.As(err, new(reportedError)) {
+			fmt.Fprintln(p.Stderr, "Error:", err)
+		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			fmt.Fprintf(p.Stderr, "stopped by the timeout -t=%s\n", request.Timeout)
 			return output.ExitFailed // as under Mage

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 )
@@ -31,6 +32,21 @@ func TestExitStatusOfAPanicAndOfATimeout(t *testing.T) {
 	for _, target := range []string{"panics", "waits"} {
 		require.Equal(t, output.ExitFailed, p.runAll(command.Request{Calls: []command.Call{{Target: target}}, Timeout: time.Millisecond}), target)
 	}
+}
+
+func TestVerdictOfARehearsalIsNotRepeated(t *testing.T) {
+	t.Cleanup(func() { delete(handlers, "rehearses") })
+	row := func(verdict result.Verdict, err error, wantStatus int, want string) {
+		handlers["rehearses"] = func(_ Program, ctx context.Context, _ command.Call) error { return rehearsed(ctx, verdict, err) }
+		var stderr strings.Builder
+		status := Program{Stderr: &stderr}.runAll(command.Request{Calls: []command.Call{{Target: "rehearses"}}})
+		require.Equal(t, wantStatus, status)
+		require.Equal(t, want, stderr.String())
+	}
+	row(result.Pass, nil, output.ExitOK, "")
+	row(result.Violation, nil, output.ExitFailed, "")
+	row(result.Unknown, nil, output.ExitUndecided, "")
+	row(result.Infra, io.EOF, output.ExitInfrastructure, "Error: the verdict is infra: EOF\n")
 }
 
 func TestVersionOf(t *testing.T) {

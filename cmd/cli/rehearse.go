@@ -98,7 +98,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 	if refused := rehearsalRefusal(p, spec.Production); refused != nil && err == nil {
 		return refused
 	}
-	return judged(ctx, sum.Verdict, err)
+	return rehearsed(ctx, sum.Verdict, err)
 }
 
 // needsTwin reports whether a rehearsal gets as far as building its twin. Production is nil for a

@@ -88,8 +88,8 @@ const (
 func FaultLines(s *Summary) (lines []string) {
 	for _, f := range s.Faults {
 		line := f.Name
-		if len(f.Hosts) > 0 {
-			line += " (" + strings.Join(f.Hosts, ", ") + ")"
+		if hosts := strings.Join(f.Hosts, ", "); hosts != "" && !slices.Contains(strings.Fields(f.Name), hosts) {
+			line += " (" + hosts + ")"
 		}
 		line += fmt.Sprintf(" at %.1f s, ", f.Injected.Sub(s.Began).Seconds())
 		if f.Healed.IsZero() {

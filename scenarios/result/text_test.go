@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 )
 
@@ -40,4 +41,13 @@ func TestTextOfAScriptHasNoWordsForProcedures(t *testing.T) {
 	script.Steps = []Step{{Title: "leader changed"}}
 	sum := Summary{Verdict: Violation, Procedures: []Procedure{script}, Time: Spent{Own: 1}}
 	require.NotRegexp(t, `(?i)step|procedure`, sum.Text())
+}
+
+func TestFaultNamesItsHostOnce(t *testing.T) {
+	on := []string{"10.10.10.1"}
+	sum := Summary{Faults: []check.Fault{{Name: "wipe 10.10.10.1", Hosts: on}, {Name: "wipe leader", Hosts: on}}}
+	require.Equal(t, []string{
+		"wipe 10.10.10.1 at 0.0 s, until the end",
+		"wipe leader (10.10.10.1) at 0.0 s, until the end",
+	}, FaultLines(&sum))
 }

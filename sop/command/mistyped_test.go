@@ -28,3 +28,12 @@ func TestMistypedAddressIsCalledThat(t *testing.T) {
 		require.NoError(t, Check(strings.Fields(line), target.All()), line)
 	}
 }
+
+func TestWrongArgumentEndsWithTheCommandForHelp(t *testing.T) {
+	_, err := Read([]string{"add-member"}, target.All())
+	require.ErrorIs(t, WithHelp(err, "go tool mage "), ErrUsage)
+	require.Regexp(t, `\]\nDetails and examples: go tool mage addMember --help$`, WithHelp(err, "go tool mage ").Error())
+
+	_, err = Read([]string{"addMembr"}, target.All())
+	require.Equal(t, err, WithHelp(err, "etcdrill "))
+}

@@ -22,6 +22,23 @@ func (e usageError) Is(target error) bool { return target == ErrUsage }
 
 func wrong(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
 
+// A callError is a mistake in the arguments or the options of a known target.
+type callError struct {
+	error
+	target string
+}
+
+func (e callError) Unwrap() error { return e.error }
+
+// WithHelp ends an error of Read with the command that explains its target, if it has one. called is
+// what the user types before a target.
+func WithHelp(err error, called string) error {
+	if call, isCall := errors.AsType[callError](err); isCall {
+		return fmt.Errorf("%w\nDetails and examples: %s%s --help", err, called, call.target)
+	}
+	return err
+}
+
 // A Request is what a command line asks for.
 type Request struct {
 	// Calls are to be run in order. There is at least one: an empty line, -l, -h and
@@ -110,7 +127,7 @@ func (p *reader) line() error {
 		case errors.As(err, new(mistypedError)):
 			return wrong("%s: %v", t.Name, err)
 		case err != nil:
-			return orForeignCommand(words, wrong("%s: %v\n%s", t.Name, err, usage(t)))
+			return orForeignCommand(words, callError{wrong("%s: %v\n%s", t.Name, err, usage(t)), t.Name})
 		}
 		previous, start = t, len(all)-len(words)
 	}
@@ -358,5 +375,5 @@ func usage(t target.Target) string {
 		}
 		line += " " + word
 	}
-	return fmt.Sprintf("%s%s\n\"%s --help\" shows details and examples.", b.String(), line, t.Name)
+	return b.String() + line
 }

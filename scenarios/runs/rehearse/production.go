@@ -90,7 +90,12 @@ func endWithoutTwin(spec RehearseSpec, reason string, pre Preflight, next []resu
 	}
 	sum.Dir = string(dir)
 	err = errors.Join(dir.Begin(sum), result.WriteSummary(&sum), dir.SaveEvidence(check.Evidence{}), dir.WriteReport(sum, check.Evidence{}))
-	_, failed := fmt.Fprintf(spec.Report, "report: %s\n%s: %s, so no twin was built\n%s\n%s", dir.Path(result.ReportFile), sum.Verdict, reason, pre.Problem, result.NextStepsText(&sum))
+	nextText := result.NextStepsText(&sum)
+	if len(next) == 1 && strings.Contains(pre.Problem, next[0].Command) { // a refusal ends with the command that was typed
+		nextText = ""
+	}
+	_, failed := fmt.Fprintf(spec.Report, "report: %s\n%s: %s, so no twin was built\n%s\n%s",
+		dir.Path(result.ReportFile), sum.Verdict, reason, pre.Problem, nextText)
 	return sum, errors.Join(err, failed)
 }
 

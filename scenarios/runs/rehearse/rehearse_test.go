@@ -125,3 +125,16 @@ func TestTheReportTellsWhatIsRehearsed(t *testing.T) {
 		require.Contains(t, told[0], strings.Fields(typed)[0])
 	}
 }
+
+func TestRefusedRehearsalOffersItsCommandOnce(t *testing.T) {
+	const problem = "refused by safeguard quorum\nLater:   etcdrill restart -rehearse   # when the cause is removed"
+	var report strings.Builder
+	sum, err := Rehearse(t.Context(), RehearseSpec{
+		Args:       []string{"restart", "-rehearse"},
+		LabSpec:    LabSpec{Out: t.TempDir(), Report: &report},
+		Production: &Production{Preflight: Preflight{Problem: problem, Status: output.ExitRefused}},
+	})
+	require.NoError(t, err)
+	require.True(t, strings.HasSuffix(report.String(), problem+"\n"), report.String())
+	require.Len(t, sum.Next, 1, "programs still get it")
+}
