@@ -42,8 +42,7 @@ func setAsideNotes(p plan.Plan, v view.View) (notes []advice.Note) {
 		notes = append(notes, setAsideNote(data.host, data.path))
 	}
 	if len(notes) > 0 && v.IsPigstySite() {
-		notes = append(notes, advice.NewNote("Pigsty's etcd-rm.yml deletes the data directory, "+
-			"including what was set aside in it. To keep that data, copy it elsewhere first."))
+		notes = append(notes, advice.NewNote("Pigsty's etcd-rm.yml would delete that data. To keep it, copy it elsewhere."))
 	}
 	return notes
 }

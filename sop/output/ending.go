@@ -61,7 +61,7 @@ func (o Ending) text(format plan.RefusalFormat) string {
 	for _, c := range o.Result.PostgresChanges {
 		notes = append(notes, advice.NoteOn(c.Host, "Warning: %s.", c.Text))
 	}
-	followUps := o.followUps()
+	followUps, endsWithCommand := o.followUpsText()
 	began := o.Result.Plan
 	o.Result.Plan = RemainingPlan(o)
 	obstacle := o.obstacle()
@@ -86,31 +86,60 @@ func (o Ending) text(format plan.RefusalFormat) string {
 	}
 	b.WriteString(o.leftBehindText(began, safety, causes))
 	b.WriteString(o.missingPrimariesText())
-	b.WriteString(textfmt.WrapText("", "  ", safety))
-	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
-		s := open[0]
-		what := s.Title
-		if s.Host != "" {
-			what += " on " + s.Host
-		}
-		if more := len(open) - 1; more > 0 {
-			what += fmt.Sprintf(", and %d more", more)
-		}
-		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
-	}
+
+	result := textfmt.WrapText("", "  ", safety) + o.pendingText(open)
+	var commands string
 	hasWorkLeft := obstacle != nil || len(open) > 0
 	if !o.awaitsChoice() && (hasWorkLeft || !o.needsOnlyRemedies()) {
-		b.WriteString(o.continueText(obstacle, causes))
+		commands = o.continueText(obstacle, causes)
 	}
-	b.WriteString(o.wayBackText(began))
+	limits, giveUp := o.wayBackText(began)
+	commands += giveUp
+	switch { // the last line is the result, or a command to run now
+	case o.Err == nil && endsWithCommand:
+		return b.String() + result + commands + followUps
+	case commands == "":
+		return b.String() + followUps + limits + result
+	}
+	return b.String() + result + followUps + limits + commands
+}
+
+// pendingText names the first step that a failed run has left.
+func (o Ending) pendingText(open []plan.Step) string {
+	if o.Err == nil || !o.Result.Changed || len(open) == 0 || o.onlyPostgresRemains() {
+		return ""
+	}
+	what := open[0].Title
+	if open[0].Host != "" {
+		what += " on " + open[0].Host
+	}
+	if more := len(open) - 1; more > 0 {
+		what += fmt.Sprintf(", and %d more", more)
+	}
+	return textfmt.WrapText("", "  ", "Pending: "+what)
+}
+
+// followUpsText formats the followUps, and reports whether its last line is a command.
+func (o Ending) followUpsText() (text string, endsWithCommand bool) {
 	label := "Next: "
 	if o.Err != nil {
 		label = "When it is done: "
 	}
-	for _, note := range plan.FormatNotes(o.Result.View, followUps...) {
-		b.WriteString(textfmt.WrapText(label, "  ", note))
+	for _, note := range plan.FormatNotes(o.Result.View, o.followUps()...) {
+		text += textfmt.WrapText(label, "  ", note)
+		lines := textfmt.Lines(note)
+		endsWithCommand = textfmt.IsCommandLine(lines[len(lines)-1])
 	}
-	return b.String()
+	return text, endsWithCommand
+}
+
+// achieved says what a run without an error has done, as a clause.
+func (o Ending) achieved() string {
+	const usual = "the goal is reached"
+	if p, has := plan.ProcedureAs[plan.HasOutcome](o.Procedure); has {
+		return cmp.Or(p.Outcome(), usual)
+	}
+	return usual
 }
 
 // followUps say what is left to the user. A Terminal leaves those warnings to the Ending.
@@ -288,7 +317,7 @@ func (o Ending) safetyOfCluster(open []plan.Step) safety {
 	case errors.Is(o.Err, engine.ErrUndecided):
 		return notSafe("a change was sent, and it is not yet known whether it took effect.")
 	case down == "" && o.Err == nil && risk != "":
-		return notSafe("the goal is reached, but " + risk + ".")
+		return notSafe(o.achieved() + ", but " + risk + ".")
 	case down == "" && !o.Result.Changed && risk != "":
 		return notSafe("nothing was changed, but " + risk + ".")
 	case down == "" && risk != "":
@@ -298,17 +327,17 @@ func (o Ending) safetyOfCluster(open []plan.Step) safety {
 	case down == "" && errors.As(o.Err, new(engine.PostgresChangedError)):
 		return notSafe("etcd is running, but PostgreSQL has to be checked:" + plan.CommandLine(v, advice.StatusAsRoot()))
 	case o.Err == nil && o.leavesPostgresDown():
-		return notSafe("the goal is reached, but clients of PostgreSQL may be affected; see the warning above.")
+		return notSafe(o.achieved() + ", but clients of PostgreSQL may be affected; see the warning above.")
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.expectsNoCluster()):
-		return safe("the goal is reached.")
+		return safe(o.achieved() + ".")
 	case o.Err == nil && down == "" && n.Spare() < 1:
-		return notSafe(fmt.Sprintf("the goal is reached, but only %d of %d voters answer, and none may fail.", n.Alive(), n.Voters))
+		return notSafe(fmt.Sprintf("%s, but only %d of %d voters answer, and none may fail.", o.achieved(), n.Alive(), n.Voters))
 	case o.Err == nil && down == "":
-		return safe(fmt.Sprintf("the goal is reached. Only %d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare()))
+		return safe(fmt.Sprintf("%s. Only %d of %d voters answer, and %d may fail.", o.achieved(), n.Alive(), n.Voters, n.Spare()))
 	case o.Err == nil && (!o.observed() || health.AdminHostLockedOut(v)):
-		return safety{text: "The goal is reached. It is not known whether the cluster serves requests."}
+		return safety{text: advice.Say(o.achieved()).AsSentence().String() + " It is not known whether the cluster serves requests."}
 	case o.Err == nil:
-		return notSafe("the goal is reached, but " + down + ".")
+		return notSafe(o.achieved() + ", but " + down + ".")
 	case down == "" && postgres != "" && !o.Result.Changed:
 		return notSafe(postgres + ".")
 	case !o.Result.Changed && down == "" && o.Result.Plan.LeftStopped != "" && n.Dead > 0:

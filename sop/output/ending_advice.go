@@ -165,9 +165,9 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return a.Calls(advice.TargetRestore, advice.TargetCreateCluster) || p != nil && p.String() == o.Procedure.String()
 	})
 	if obstacle != nil && !replaced && !safeguard.Named(obstacle.Safeguard).Lasting {
-		when := "when that is repaired"
+		when := "when the cause is removed"
 		if !refused { // no refusal above names the safeguard
-			when = "refused by " + obstacle.Safeguard + " until that is repaired"
+			when = "refused by " + obstacle.Safeguard + " until the cause is removed"
 		}
 		fmt.Fprintf(&b, "Later:   %s   # %s\n", o.Command, when)
 	}

@@ -48,7 +48,7 @@ func (o Ending) verdict(began plan.Plan, open []plan.Step) (line string, failure
 	}
 	outcome := "the cluster is running"
 	if o.Err == nil {
-		outcome = "the goal is reached"
+		outcome = o.achieved()
 	}
 	found := strings.Join(slices.Compact(ids), ", ")
 	return notSafe(fmt.Sprintf("%s, but status finds %s; see above.", outcome, found)).text, failures

@@ -48,7 +48,7 @@ func TestExitStatus(t *testing.T) {
 func TestRefusalTextOfAnEnding(t *testing.T) {
 	r := &plan.Refusal{Safeguard: "spare", Host: "10.10.10.11", Found: "2 of 3 voters would be left, which is a text that is longer than one line can be",
 		Needed: "one that may fail", Show: advice.Shell("etcdctl endpoint status --cluster"), Hint: advice.Say("add a member first"), Risk: "nothing may fail", Changed: true}
-	require.Equal(t, `refused by safeguard spare on 10.10.10.11, after changes were made
+	require.Equal(t, `refused by safeguard spare on 10.10.10.11, after changes
   found    2 of 3 voters would be left, which is a text that is longer than one
            line can be
   needed   one that may fail
@@ -80,7 +80,7 @@ func TestEnding(t *testing.T) {
 
 	text := ending(&plan.Refusal{Safeguard: "no-alarm", Found: "an alarm"}, engine.Result{Plan: fake.Add(h), View: fake.ClusterView(3, 0, 0)})
 	require.Contains(t, text, "Safe to walk away: nothing was changed.\n")
-	require.Contains(t, text, "Later:   go tool mage addMember 10.10.10.13   # when that is repaired\n")
+	require.Contains(t, text, "Later:   go tool mage addMember 10.10.10.13   # when the cause is removed\n")
 	require.NotContains(t, text, "Give up")
 
 	pends := engine.Result{Plan: fake.Add(h), View: fake.ClusterView(3, 0, 1)} // a learner from an earlier run

@@ -15,31 +15,31 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// wayBackText returns the lines that say how to give up a run that began with a plan, and what that
-// does not bring back.
-func (o Ending) wayBackText(began plan.Plan) string {
+// wayBackText returns the line that says how to give up a run that began with a plan. limits says what that
+// does not bring back, or why there is no such line.
+func (o Ending) wayBackText(began plan.Plan) (limits, giveUp string) {
 	v := o.Result.View
 	if o.Err == nil || o.onlyPostgresRemains() {
-		return ""
+		return "", ""
 	}
 	if !o.Result.Changed && !o.subjectIsJoining() && (began.Empty() || !procedure.IsResumed(o.Procedure, v)) {
-		return ""
+		return "", ""
 	}
 	back := procedure.WayBackOf(o.Procedure, began, o.Result.Plan, v)
-	var text string
 	label := "No way back to "
 	if back.Command.IsCall() {
 		call, r := acceptedCall(procedure.AfterRun(o.Procedure, began, v), withInventoryMode(v, back.Command))
 		if r != nil {
 			const format = "A rollback with %s is not possible now. Safeguard %s would refuse it: %s"
-			return textfmt.WrapText("", "  ", fmt.Sprintf(format, call.Target, r.Safeguard, r.Found))
+			return textfmt.WrapText("", "  ", fmt.Sprintf(format, call.Target, r.Safeguard, r.Found)), ""
 		}
-		text, label = "Give up: "+plan.FormatCommand(o.Caller, v, call)+"\n", "That does not bring back "
+		giveUp = "Give up: " + plan.FormatCommand(o.Caller, v, call) + "\n"
+		label = "Giving up does not bring back "
 	}
 	if len(back.Lost) > 0 {
-		text += textfmt.WrapText("", "  ", label+strings.Join(back.Lost, "; nor ")+".")
+		limits = textfmt.WrapText("", "  ", label+strings.Join(back.Lost, "; nor ")+".")
 	}
-	return text
+	return limits, giveUp
 }
 
 // withInventoryMode lets a call leave the inventory to the user, if the run did.

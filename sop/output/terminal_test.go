@@ -153,7 +153,7 @@ func TestGoodRunHasNoWaitAndNoWarning(t *testing.T) {
 		require.Contains(g.T, op.Transcript(), " waiting ")
 		printed := op.Printed(add, res, err)
 		require.NotRegexp(g.T, `waiting:|warning:`, printed)
-		require.Contains(g.T, printed, "Next: an even number of voters")
+		require.Contains(g.T, printed, "Next: 4 voters tolerate no more failures than 3")
 	})
 }
 

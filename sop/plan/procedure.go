@@ -26,6 +26,12 @@ type Wrapper interface {
 	Unwrap() Procedure
 }
 
+// A HasOutcome is a Procedure that can end without an error, and yet not reach its goal.
+type HasOutcome interface {
+	// Outcome says what such a run has done, as a clause for its last lines. It is empty for any other run.
+	Outcome() string
+}
+
 // A ScopeWidener is a Procedure that needs more facts than the Runner observes by default.
 type ScopeWidener interface {
 	// Asks adds to the scope of an observation.

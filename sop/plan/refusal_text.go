@@ -60,7 +60,7 @@ func (r *Refusal) heading() string {
 		text += " on " + r.Host
 	}
 	if r.Changed {
-		text += ", after changes were made"
+		text += ", after changes"
 	}
 	return text
 }

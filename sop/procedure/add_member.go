@@ -180,7 +180,7 @@ func (p AddMember) warnOfEvenSize(pl *plan.Plan, v view.View) {
 	case voters == 1:
 		plan.Warn(pl, v, advice.NewNote("a cluster of two voters tolerates no failure: add a third member right away"))
 	case voters%2 == 1:
-		even := advice.NewNote("an even number of voters tolerates no more failures than one voter fewer")
+		even := evenVotersWarning(voters + 1)
 		even.Voters = voters + 1
 		plan.WarnOfFollowUp(pl, v, even.Advise(": add another member"))
 	}

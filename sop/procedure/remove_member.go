@@ -220,7 +220,7 @@ func (r hostRemoval) warnings(v view.View) (all []advice.Note) {
 }
 
 func evenVotersWarning(voters int) advice.Note {
-	return advice.Notef("an even number of voters (%d) tolerates no more failures than one voter fewer", voters)
+	return advice.Notef("%d voters tolerate no more failures than %d", voters, voters-1)
 }
 
 func warnOfUnreachableHost(pl *plan.Plan, v view.View, h string) {

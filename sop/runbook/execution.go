@@ -60,6 +60,7 @@ type execution struct {
 
 var (
 	_ engine.Sequence       = (*execution)(nil)
+	_ plan.HasOutcome       = (*execution)(nil)
 	_ target.RunningRunbook = (*execution)(nil)
 )
 

@@ -26,6 +26,17 @@ func (e *execution) onlyEnds() bool {
 	return e.call.Resume == target.ResumeAbandon || e.call.Resume == target.ResumeForget
 }
 
+// Outcome implements plan.HasOutcome.
+func (e *execution) Outcome() string {
+	switch {
+	case !e.onlyEnds():
+		return ""
+	case e.found == nil && e.marker == nil:
+		return "there was no unfinished run"
+	}
+	return "the unfinished run is given up"
+}
+
 // earlier returns what is known of the unfinished run. Without a readable record, that is what its marker says.
 func (e *execution) earlier() statedir.Runbook {
 	switch {

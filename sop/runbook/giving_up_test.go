@@ -252,3 +252,15 @@ func TestFinallyThatDoesSomethingElseDoesNotEndTheRun(t *testing.T) {
 		}
 	})
 }
+
+func TestRunThatIsGivenUpHasNotReachedItsGoal(t *testing.T) {
+	for _, resume := range []string{"abandon", "forget"} {
+		onSite(t, func(s *site) {
+			s.killAt(call{list: s.twoFunctions}, "second", "began")
+			giveUp := call{list: s.twoFunctions, resume: resume}
+			require.Contains(t, s.mustRun(giveUp).text, "Safe to walk away: the unfinished run is given up.\n")
+			require.Contains(t, s.mustRun(giveUp).text, "Safe to walk away: there was no unfinished run.\n")
+			require.Contains(t, s.mustRun(call{list: s.twoFunctions}).text, "Safe to walk away: the goal is reached.\n")
+		})
+	}
+}

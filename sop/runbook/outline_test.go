@@ -187,7 +187,8 @@ func TestSwapOfAHostShowsNothingThatIsNotTrue(t *testing.T) {
 		}}
 		text, _ := s.review(book)
 		require.NotContains(t, text, "etcd_seq: 0")
-		_, ending, _ := strings.Cut(s.mustRun(book).text, "Safe to walk away")
+		_, ending, _ := strings.Cut(s.mustRun(book).text, "book: done")
+		require.Contains(t, ending, "Safe to walk away")
 		require.NotContains(t, ending, "add another member")
 	})
 }

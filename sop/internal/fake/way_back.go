@@ -142,7 +142,7 @@ func (g *Rig) factsOf(lists map[string][]string) map[string]bool {
 
 var (
 	giveUpLine = regexp.MustCompile(`(?m)^Give up: x (.*)$`)
-	lostLines  = regexp.MustCompile(`(?m)^(?:That does not bring back|No way back to) .*(?:\n  .*)*`)
+	lostLines  = regexp.MustCompile(`(?m)^(?:Giving up does not bring back|No way back to) .*(?:\n  .*)*`)
 	// wholeLosses match the losses that are about no single host, with the facts that they cover.
 	wholeLosses = map[string]*regexp.Regexp{
 		"the former cluster":                 regexp.MustCompile(`^member | has etcd | lists `),

@@ -58,7 +58,7 @@ func TestRemovalSaysWhereTheDataIs(t *testing.T) {
 		p := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 		text := strings.Join(strings.Fields(output.Ending{Procedure: p, Result: g.Must(p)}.Text()), " ")
 		require.Contains(t, text, "Data set aside on "+p.Host+": /data/etcd/.removed-"+p.Stamp)
-		require.Contains(t, text, "Pigsty's etcd-rm.yml deletes")
+		require.Contains(t, text, "Pigsty's etcd-rm.yml would delete")
 	})
 }
 
