@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -98,7 +99,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	const depth = 9 // process, unit, environment, directory, pattern, file, REST API, history files, and the result
 	for range depth {
 		if search {
-			h.FoundClients = rankedClients(h, v.Wanted.ClientFiles[h.Name], last)
+			h.FoundClients = rankedClients(h, v.Wanted, last)
 		}
 		more := addClientSearch(&h.LastQuestion, v, h, search)
 		if member.AsksNothing(more) {
@@ -125,17 +126,38 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	return h
 }
 
-// rankedClients returns the clients on a host, the units that use this cluster first.
-func rankedClients(h view.HostView, named []string, last view.View) []clients.Client {
+// rankedClients returns the clients on a host, the units that use this cluster first. Otherwise those of the
+// host's PostgreSQL cluster in the inventory come first, because the checks of that cluster read only them.
+func rankedClients(h view.HostView, wanted inventory.Group, last view.View) []clients.Client {
+	declared, isDeclared := wanted.PostgresOn(h.Name)
+	isOfDeclaredCluster := func(c clients.Client) bool {
+		return isDeclared && c.Unit != "" && scopeOfClient(h, c) == declared.Cluster
+	}
+	usesThisCluster := func(c clients.Client) bool {
+		return c.Unit != "" && config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(last, h.Name))
+	}
+	found := clients.Find(h.Facts, wanted.ClientFiles[h.Name])
+	return putFirst(putFirst(found, isOfDeclaredCluster), usesThisCluster)
+}
+
+func putFirst(all []clients.Client, comesFirst func(clients.Client) bool) []clients.Client {
 	var first, rest []clients.Client
-	for _, c := range clients.Find(h.Facts, named) {
-		if c.Unit != "" && config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(last, h.Name)) {
+	for _, c := range all {
+		if comesFirst(c) {
 			first = append(first, c)
 		} else {
 			rest = append(rest, c)
 		}
 	}
 	return append(first, rest...)
+}
+
+// scopeOfClient returns the scope of a Patroni, or that of the key which a vip-manager watches.
+func scopeOfClient(h view.HostView, c clients.Client) string {
+	if c.Kind == clients.Patroni {
+		return c.Patroni(h.Facts).Scope
+	}
+	return view.ScopeOfPatroniKey(c.Access(h.Facts).Request.Reads)
 }
 
 // Dependents asks a voter which clients use the cluster. It only reads, and needs no

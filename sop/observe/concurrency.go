@@ -8,9 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/internal/system/platform"
-	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // MaxParallelHosts is the most hosts that are observed or changed in parallel.
@@ -72,18 +70,6 @@ func (s *Observer) ForEachHost(ctx context.Context, n int, look, skip func(i int
 		})
 	}
 	wg.Wait()
-}
-
-// awaitTurnOn lets one inspection at a time onto a host with several instances. Their lanes each read all of
-// them, and together they would run into their timeouts again and again. A silent host has no instances.
-func (s *Observer) awaitTurnOn(h view.HostView) (leave func()) {
-	if len(h.PatroniInstances()) < 2 {
-		return func() {}
-	}
-	stored, _ := s.hostTurns.LoadOrStore(h.Name, make(parallel.Semaphore, 1))
-	turn := stored.(parallel.Semaphore)
-	turn.Acquire()
-	return turn.Release
 }
 
 // inBackground starts a call, and returns a function that waits for its result.

@@ -20,7 +20,7 @@ type Connections struct {
 	config        *Site
 	liveEndpoints func() []string    // of the voters that last responded
 	hostPlaces    parallel.Semaphore // see ForEachHost
-	hostTurns     sync.Map           // a parallel.Semaphore by host; see awaitTurnOn
+	hostQueues    sync.Map           // a *hostQueue by host
 	passwordTests sync.Map           // whether etcd has accepted a passwordTest
 
 	lock    sync.Mutex

@@ -73,6 +73,8 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 	if partial, isEnough := in.readPart(ctx); isEnough {
 		return partial
 	}
+	t, leave := s.awaitTurnOn(in.known)
+	defer leave()
 	in.result.Taken = s.Now()
 	conn, err := s.HostConn(spec)
 	if err != nil {
@@ -88,6 +90,7 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 		in.result.Problem = problemText(err)
 		return in.result
 	}
+	conn = s.inTurn(ctx, t, conn)
 	limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
 	defer stop()
 	if err := in.ask(ctx, limited, conn, q); err != nil {

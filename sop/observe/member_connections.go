@@ -60,6 +60,10 @@ func (s *Observer) AnyVoter(ctx context.Context) (Etcd, error) {
 
 // QueryHost sends a host one more question.
 func (s *Observer) QueryHost(ctx context.Context, v view.View, name string, q host.Question) (host.Facts, error) {
+	return s.queryInTurn(ctx, nil, v, name, q)
+}
+
+func (s *Observer) queryInTurn(ctx context.Context, during *turn, v view.View, name string, q host.Question) (host.Facts, error) {
 	h, err := s.HostConn(v.Spec(name))
 	if err != nil {
 		return host.Facts{}, err
@@ -68,5 +72,5 @@ func (s *Observer) QueryHost(ctx context.Context, v view.View, name string, q ho
 	for _, t := range q.Trials {
 		timeout += time.Duration(t.Seconds*max(v.Wanted.TimeoutFactor, 1)) * time.Second
 	}
-	return s.askHost(ctx, name, h, q, timeout)
+	return s.askHost(ctx, name, s.inTurn(ctx, during, h), q, timeout)
 }

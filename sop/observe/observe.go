@@ -127,9 +127,7 @@ func (o *observation) beginInspections(ctx context.Context, hosts []inventory.Ho
 	expected := o.v // a copy, because the members' answers change the View meanwhile
 	results := slices.Clone(o.v.Hosts)
 	inspect := func(i int) {
-		spec := hosts[asked[i]]
-		defer o.awaitTurnOn(o.last.HostOrZero(spec.Name))()
-		results[asked[i]] = o.observeHost(ctx, expected, spec, o.scope)
+		results[asked[i]] = o.observeHost(ctx, expected, hosts[asked[i]], o.scope)
 	}
 	giveUp := func(i int) {
 		results[asked[i]] = view.HostView{Name: hosts[asked[i]].Name, Problem: ctx.Err().Error()}

@@ -48,11 +48,7 @@ func (s *Observer) readChecksums(ctx context.Context, v *view.View) {
 	}
 	hosts := slices.Clone(v.Hosts)
 	s.ForEachHost(ctx, len(hosts), func(n int) {
-		sums := map[string]pgdata.Checksums{}
-		for _, d := range dirs[n] {
-			sums[d.location.DataDir] = s.checksumsOf(ctx, *v, hosts[n], d, positions[d.SystemID])
-		}
-		hosts[n].PostgresChecksums = sums
+		hosts[n].PostgresChecksums = s.checksumsOn(ctx, *v, hosts[n], dirs[n], positions)
 	}, func(int) {})
 	v.Hosts = hosts
 }
@@ -97,17 +93,34 @@ func divergedInstances(v view.View) (all []view.DivergedInstance) {
 	return all
 }
 
-// checksumsOf reuses the checksums of an earlier observation, unless the host was inspected again, the
-// positions have changed, or they could not be read.
-func (s *Observer) checksumsOf(ctx context.Context, v view.View, h view.HostView, d dataDir, at []pgdata.LSN) pgdata.Checksums {
-	known := h.PostgresChecksums[d.location.DataDir]
-	if len(at) == 0 || slices.Equal(known.Asked, at) && known.Problem() == nil {
-		return known
+// checksumsOn reuses the checksums of an earlier observation, unless the host was inspected again, the
+// positions have changed, or they could not be read. The positions are by system identifier.
+func (s *Observer) checksumsOn(ctx context.Context, v view.View, h view.HostView, dirs []dataDir,
+	positions map[string][]pgdata.LSN,
+) map[string]pgdata.Checksums {
+	sums := map[string]pgdata.Checksums{}
+	var missing []dataDir
+	for _, d := range dirs {
+		known, at := h.PostgresChecksums[d.location.DataDir], positions[d.SystemID]
+		sums[d.location.DataDir] = known
+		isCurrent := slices.Equal(known.Asked, at) && known.Problem() == nil
+		if len(at) > 0 && !isCurrent {
+			missing = append(missing, d)
+		}
 	}
-	question := host.Question{Trials: []host.Trial{pgdata.ChecksumTrial(d.location, d.Dir, at)}}
-	facts, err := s.QueryHost(ctx, v, h.Name, question)
-	if err != nil || len(facts.Trials) != 1 {
-		return pgdata.ParseChecksums(host.Tried{Said: "the host did not answer in time; " + varname.ForSlowHosts}, at)
+	if len(missing) == 0 {
+		return sums
 	}
-	return pgdata.ParseChecksums(facts.Trials[0], at)
+	t, leave := s.awaitTurnOn(h)
+	defer leave()
+	for _, d := range missing {
+		at := positions[d.SystemID]
+		question := host.Question{Trials: []host.Trial{pgdata.ChecksumTrial(d.location, d.Dir, at)}}
+		tried := host.Tried{Said: "the host did not answer in time; " + varname.ForSlowHosts}
+		if facts, err := s.queryInTurn(ctx, t, v, h.Name, question); err == nil && len(facts.Trials) == 1 {
+			tried = facts.Trials[0]
+		}
+		sums[d.location.DataDir] = pgdata.ParseChecksums(tried, at)
+	}
+	return sums
 }

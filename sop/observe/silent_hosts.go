@@ -58,7 +58,7 @@ func (s *Observer) askHost(ctx context.Context, name string, h host.Host, q host
 		return host.Facts{}, open.last.failure
 	}
 	began := s.Now()
-	s.connect(ctx, h) // again, if the site has more hosts than connections
+	s.connect(ctx, outsideTurn(h)) // again, if the site has more hosts than connections
 	return s.askConnected(ctx, name, h, q, timeout, began)
 }
 
@@ -78,7 +78,7 @@ func (s *Observer) askConnected(ctx context.Context, name string, h host.Host, q
 			facts.Dials = view.MergeFacts(known, facts.Dials)
 		}
 	case ctx.Err() == nil && isSilence(limited, err):
-		s.beginSilence(name, h, since, err)
+		s.beginSilence(name, outsideTurn(h), since, err)
 		if !errors.Is(err, os.ErrDeadlineExceeded) { // it may have been busy with this question only
 			s.AwaitAnswer(ctx, s.Deadlines[plan.Looking], name)
 		}
