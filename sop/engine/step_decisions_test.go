@@ -113,6 +113,13 @@ func TestWhenAStepObservesAgain(t *testing.T) {
 	require.True(t, observes(Voters(3).View(), pending, false), "the step needs every host")
 	require.False(t, observes(Voters(3).View(), promoted, false), "a promotion that is seen to be done")
 	require.True(t, observes(Voters(3).View(), promoted, true), "a retry of it")
+	probing := stepOf(onC(host.MakeDir{Path: DataDir}))
+	probing.Needs = []plan.Safeguard{{Name: safeguard.ClientReaches}}
+	probing.Until = notDone
+	require.True(t, observes(Voters(3).View(), probing, false), "a safeguard needs a probe")
+	probing.Until = isDone
+	require.False(t, observes(Voters(3).View(), probing, false), "that step is seen to be done")
+	require.True(t, observes(Voters(3).View(), probing.Reading(fact.Handshakes), false), "its condition needs the probe too")
 }
 
 func TestSteadySince(t *testing.T) {

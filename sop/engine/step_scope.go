@@ -17,6 +17,8 @@ type stepScopes struct {
 	before view.Scope // for its safeguards
 	until  view.Scope // for its condition
 	partly bool       // a partial observation of the host is enough to begin
+	// hasCostlySafeguards is set if those need much more than the condition, such as every host or a probe.
+	hasCostlySafeguards bool
 }
 
 // scopesOf returns the union of what a step, its safeguards and its action have declared.
@@ -28,10 +30,13 @@ func (r *run) scopesOf(s plan.Step) stepScopes {
 
 	partly := part != nil && len(s.Needs) == 0 && len(own.OtherHosts) == 0
 	needsWholeHost := !partly || fact.NeedsWholeHost(ofSafeguards)
+	onlySafeguardsProbe := fact.IsCostly(ofSafeguards) && !fact.IsCostly(own) && len(own.OtherHosts) == 0
 	return stepScopes{
 		before: fact.Add(ofSafeguards, fact.Only(part), fact.If(needsWholeHost, fact.WholeHost)),
 		until:  fact.Add(ofAction, fact.Only(part)),
 		partly: partly,
+
+		hasCostlySafeguards: onlySafeguardsProbe || plan.TraitsOfAction(s.Act).ChangesMembership,
 	}
 }
 
@@ -66,9 +71,8 @@ func (r *run) observeBefore(ctx context.Context, s plan.Step, scopes stepScopes,
 	if !isRetry && r.isFresh(scopes.before, scopes.partly) {
 		return nil
 	}
-	// The safeguards of a change of members need every host, and are not evaluated if it is skipped.
-	if plan.TraitsOfAction(s.Act).ChangesMembership && seemsDone(s, r.view) {
-		if err := r.confirmMembers(ctx, scopes.until, isRetry); err != nil {
+	if scopes.hasCostlySafeguards && seemsDone(s, r.view) { // a step that is skipped needs no safeguards
+		if err := r.confirmDone(ctx, scopes.until, isRetry); err != nil {
 			return err
 		}
 		if seemsDone(s, r.view) {
@@ -80,8 +84,8 @@ func (r *run) observeBefore(ctx context.Context, s plan.Step, scopes stepScopes,
 
 func seemsDone(s plan.Step, v view.View) bool { return s.Until(v) == nil }
 
-// confirmMembers observes a scope, unless both it and the member list are fresh.
-func (r *run) confirmMembers(ctx context.Context, scope view.Scope, isRetry bool) error {
+// confirmDone observes the scope of a condition, unless both it and the member list are fresh.
+func (r *run) confirmDone(ctx context.Context, scope view.Scope, isRetry bool) error {
 	hasFreshMembers := r.isAfterLastChange(r.view.MembersQueriedAt)
 	if !isRetry && hasFreshMembers && r.isFresh(scope, scope.HostPart != nil) {
 		return nil
