@@ -17,8 +17,8 @@ type stepScopes struct {
 	before view.Scope // for its safeguards
 	until  view.Scope // for its condition
 	partly bool       // a partial observation of the host is enough to begin
-	// hasCostlySafeguards is set if those need much more than the condition, such as every host or a probe.
-	hasCostlySafeguards bool
+	// safeguardsNeedMore is set if until is enough to see that the step is done, and before costs more.
+	safeguardsNeedMore bool
 }
 
 // scopesOf returns the union of what a step, its safeguards and its action have declared.
@@ -30,13 +30,14 @@ func (r *run) scopesOf(s plan.Step) stepScopes {
 
 	partly := part != nil && len(s.Needs) == 0 && len(own.OtherHosts) == 0
 	needsWholeHost := !partly || fact.NeedsWholeHost(ofSafeguards)
-	onlySafeguardsProbe := fact.IsCostly(ofSafeguards) && !fact.IsCostly(own) && len(own.OtherHosts) == 0
+	hasPlainCondition := !fact.IsCostly(own) && len(own.OtherHosts) == 0
+	needsMore := fact.IsCostly(ofSafeguards) || (part != nil && len(s.Needs) > 0)
 	return stepScopes{
 		before: fact.Add(ofSafeguards, fact.Only(part), fact.If(needsWholeHost, fact.WholeHost)),
 		until:  fact.Add(ofAction, fact.Only(part)),
 		partly: partly,
 
-		hasCostlySafeguards: onlySafeguardsProbe || plan.TraitsOfAction(s.Act).ChangesMembership,
+		safeguardsNeedMore: (hasPlainCondition && needsMore) || plan.TraitsOfAction(s.Act).ChangesMembership,
 	}
 }
 
@@ -71,7 +72,7 @@ func (r *run) observeBefore(ctx context.Context, s plan.Step, scopes stepScopes,
 	if !isRetry && r.isFresh(scopes.before, scopes.partly) {
 		return nil
 	}
-	if scopes.hasCostlySafeguards && seemsDone(s, r.view) { // a step that is skipped needs no safeguards
+	if scopes.safeguardsNeedMore && seemsDone(s, r.view) { // a step that is skipped needs no safeguards
 		if err := r.confirmDone(ctx, scopes.until, isRetry); err != nil {
 			return err
 		}
