@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"io"
+	"os"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -14,6 +15,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 )
+
+// TestMain answers the probe for namespaces, for which lab:up starts this binary again. That would otherwise run all tests.
+func TestMain(m *testing.M) {
+	runHelper()
+	os.Exit(m.Run())
+}
 
 // Advice appends flags to the user's command, so that command must be in canonical form.
 func TestAdviceRepeatsAnySpellingInCanonicalForm(t *testing.T) {

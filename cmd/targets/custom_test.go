@@ -73,7 +73,8 @@ func (w walkthrough) run(t *testing.T, status int, script string) string {
 		testenv.Starved(t, script)
 		t.SkipNow()
 	}
-	require.Equal(t, status, got, "%s: %v", script, err)
+	const lastBytes = 3000 // a summary of CI may show only this message
+	require.Equal(t, status, got, "%s: %v, after\n%s", script, err, out[max(0, len(out)-lastBytes):])
 	return string(out)
 }
 
