@@ -91,14 +91,8 @@ func deleteExpiredBackups(s *observe.Observer, dir *backupdir.Locked, saved view
 	if others := len(all) - len(own); others > 0 && keep > 0 {
 		answer += "; left " + textfmt.Pluralize(others, "backup") + " of other or former clusters"
 	}
-	return answer, warnOfLostData(backupdir.Unreplaced(own), saved)
-}
-
-func warnOfLostData(kept []backupdir.Backup, saved view.Saved) error {
-	if len(kept) == 0 {
-		return nil
+	if loss := backupdir.LastLoss(own); loss != nil {
+		return answer, harmlessFailure{fmt.Errorf("%s. That backup and those before it stay until you delete them", loss)}
 	}
-	last := kept[len(kept)-1]
-	return harmlessFailure{fmt.Errorf("the cluster may have lost data: it has %d keys at revision %d, and %s has %d at revision %d. "+
-		"That backup and those before it stay until you delete them", saved.Keys, saved.Revision, last.Path, last.Keys, last.Revision)}
+	return answer, nil
 }

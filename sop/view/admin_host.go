@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
@@ -104,6 +105,8 @@ type AdminView struct {
 	UnfinishedRun UnfinishedRun
 	// UnfinishedRunbooks is set by diagnose.Examine.
 	UnfinishedRunbooks []UnfinishedRunbook
+	// LossBetweenBackups is set by diagnose.Examine.
+	LossBetweenBackups *LossBetweenBackups
 	// FailedRun is the last run, if it has failed; only package diagnose sets it.
 	FailedRun FailedRun
 	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
@@ -148,6 +151,17 @@ type Series struct {
 	// Generation rises if a backup does not continue the history of the one before it.
 	Generation int    `json:"generation"`
 	LastWrite  uint32 `json:"last_write"` // checksum of the writes at its revision
+}
+
+// A LossBetweenBackups is two backups of a Series, of which the newest lacks the history or most keys of the other.
+type LossBetweenBackups struct{ Before, Newest Saved }
+
+func (l LossBetweenBackups) String() string {
+	had, has := textfmt.Pluralize(l.Before.Keys, "key"), textfmt.Pluralize(l.Newest.Keys, "key")
+	if l.Before.Series.Generation != l.Newest.Series.Generation {
+		return fmt.Sprintf("the cluster may have lost data: its history does not continue that of %s, which has %s", l.Before.Path, had)
+	}
+	return fmt.Sprintf("the cluster may have lost data: its newest backup has %s, and %s has %s", has, l.Before.Path, had)
 }
 
 // StoreRevision is the revision of a member that has the snapshot's data. A compaction may have removed the last write.

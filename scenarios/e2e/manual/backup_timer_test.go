@@ -67,6 +67,11 @@ func TestScheduledBackups(t *testing.T) {
 	}
 	require.Len(t, backups(), 4)
 	require.Subset(t, backups(), good)
+	const lossFinding = `id="keys-lost-since-backup"`
+	require.Contains(t, must(check), lossFinding)
+	moveGood := "mkdir archive && mv " + strings.Join(good, " ") + " archive"
+	require.NotContains(t, must(moveGood+" && "+check), lossFinding)
+	must("mv archive/* backups")
 
 	must("etcdrill lab:fault wipe:10.10.10.10,wipe:10.10.10.11,wipe:10.10.10.12")
 	metrics = must(check)

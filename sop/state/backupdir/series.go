@@ -113,3 +113,14 @@ func Unreplaced(backups []Backup) (kept []Backup) {
 	}
 	return kept
 }
+
+// LastLoss returns the newest of the Unreplaced backups together with the last one, or nil.
+// A backup that has failed its proof says nothing about the cluster.
+func LastLoss(backups []Backup) *view.LossBetweenBackups {
+	backups = slices.DeleteFunc(slices.Clone(backups), func(b Backup) bool { return b.HasFailedProof })
+	kept := Unreplaced(backups)
+	if len(kept) == 0 {
+		return nil
+	}
+	return &view.LossBetweenBackups{Before: kept[len(kept)-1].Saved, Newest: backups[len(backups)-1].Saved}
+}

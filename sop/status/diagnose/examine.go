@@ -61,6 +61,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
 	v.OldMembers = s.FindOldMembers(ctx, first)
 	v.Admin.UnfinishedRunbooks = s.StateDir().UnfinishedRunbooks()
+	v.Admin.LossBetweenBackups = findLossBetweenBackups(v)
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}

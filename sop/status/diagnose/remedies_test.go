@@ -515,7 +515,8 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
 		"playbook-undoes-value", "member-name-shared", "member-inconsistent", "replication-slot-kept", "member-killed-repeatedly",
 		"postgres-paused", "postgres-without-patroni",
-		"runbook-unfinished", // package runbook tests its advice
+		"runbook-unfinished",     // package runbook tests its advice
+		"keys-lost-since-backup", // and TestScheduledBackups this one's
 	}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")

@@ -24,6 +24,7 @@ func copyRules() []Rule {
 			Cause:   advice.UnknownCauseWith("the members may have started without their data, or with an older copy of it")},
 		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{safeguard.MemberData, safeguard.LastCopy}, detect: notOnDisk,
 			Cause: advice.KnownCause("The next start of a running member would not find the data that it serves now.")},
+		backupRule(),
 	}
 }
 
