@@ -191,6 +191,26 @@ func releaseStaleLock(ctx context.Context, s *observe.Observer, v view.View) {
 	}
 }
 
+// asWorkOfOtherRun replaces the refusal of a member that is down or joining by that of the lock, if another run holds
+// it. That run has probably caused the state, and the first refusal would advise a repair or a waiver.
+func asWorkOfOtherRun(ctx context.Context, s *observe.Observer, failed error) error {
+	refusal, isRefusal := errors.AsType[*plan.Refusal](failed)
+	if !isRefusal || s.Run().Lock.Load() != nil {
+		return failed
+	}
+	if refusal.Safeguard != safeguard.VotersAnswer && refusal.Safeguard != safeguard.NothingPending {
+		return failed
+	}
+	holder, isRunning := s.LocalRun()
+	if !isRunning {
+		holder, isRunning = s.RemoteRun(ctx)
+	}
+	if !isRunning {
+		return failed
+	}
+	return lockRefusal(&Locked{By: holder})
+}
+
 // lockRefusal converts a failure to take the lock into a refusal with the cause and a remedy.
 func lockRefusal(err error) error {
 	var held *Locked

@@ -117,6 +117,7 @@ func (r *run) failBeforeSteps(ctx context.Context, failed error) error {
 			return r.recordFailure(undone)
 		}
 	}
+	failed = asWorkOfOtherRun(ctx, r.observer, failed)
 	return r.recordFailure(withSigningRequests(ctx, r.observer, r.plan, r.view, failed))
 }
 

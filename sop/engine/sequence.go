@@ -128,6 +128,7 @@ func (r *Runner) doSequence(ctx context.Context, p plan.Procedure) (Result, erro
 	if err == nil {
 		err = run.beginSequence(ctx)
 	}
+	err = asWorkOfOtherRun(ctx, run.observer, err)
 	run.result.Plan, run.result.View = run.plan, run.view
 	end := journal.Record{State: journal.Finished, Detail: "nothing to do"}
 	if err == nil && !run.plan.Empty() {

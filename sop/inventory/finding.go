@@ -40,6 +40,8 @@ type Finding struct {
 	// Clients is set on a Warning if the set of etcd's clients, or the way to reach one, is
 	// unknown. Changes that update clients are then refused.
 	Clients bool
+	// Password is set on a Warning if a password of etcd cannot be resolved. Most commands can do without it.
+	Password bool
 }
 
 func compareFindings(a, b Finding) int {

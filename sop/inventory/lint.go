@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 )
 
 // Lint checks everything that affects one group and returns all findings, sorted by file and
@@ -135,12 +137,15 @@ func (l *linter) checkIsResolved(x values, name string, ofClients bool) {
 	}
 	f := y.at().finding(Fault, fmt.Sprintf("%s on %s %s", y.name, y.on, y.unresolved.why), y.unresolved.fix)
 	f.Unresolved = true
+	f.Password = name == "etcd_root_password" || name == varname.ClientPassword
 	// A password may not be needed. Where it is, the login fails before any change.
 	switch instead := map[string]string{"etcd_root_password": "pass it as ETCDCTL_PASSWORD if authentication is enabled", "ansible_become_password": "use -askBecomePass if sudo needs it"}[name]; {
 	case instead != "" && (f.Fix == "" || y.unresolved.ask):
 		f.Level, f.Fix = Warning, instead
 	case instead != "":
 		f.Level, f.Fix = Warning, f.Fix+"; or "+instead
+	case f.Password:
+		f.Level = Warning
 	case ofClients:
 		f.Level, f.Clients = Warning, true
 	}

@@ -37,6 +37,7 @@ func (l *linter) checkClientHosts() {
 		for _, name := range patroniVariables {
 			l.checkIsResolved(x, name, true)
 		}
+		l.checkIsResolved(x, varname.ClientPassword, false)
 	}
 	faults := map[place]bool{} // what members and clients share is reported once
 	for f := range l.found {

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -34,6 +35,28 @@ func passwordChange(v view.View) Change {
 func changedUsers(v view.View) []string {
 	return slices.DeleteFunc(procedure.ChangedPasswords(v), func(user string) bool {
 		return user == view.RootName && v.Wanted.RootPassword == ""
+	})
+}
+
+// passwordsAreKnown refuses a password that cannot be resolved, which would otherwise count as no difference.
+func passwordsAreKnown() plan.Safeguard {
+	return plan.Check(safeguard.InventorySound, func(v view.View) error {
+		var found []string
+		for _, f := range v.InventoryWarnings() {
+			if f.Password {
+				f.Fix = "" // it is for commands that only log in
+				found = append(found, f.String())
+			}
+		}
+		if len(found) == 0 {
+			return nil
+		}
+		return &plan.Refusal{
+			Found:  strings.Join(found, "\n"),
+			Needed: "the passwords that the inventory wants, to compare them with the cluster's",
+			Show:   advice.Run(advice.TargetInventoryCheck),
+			Hint:   advice.Say("give this admin host the file, the vault password or the variable that the value comes from"),
+		}
 	})
 }
 

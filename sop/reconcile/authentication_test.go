@@ -107,3 +107,15 @@ func TestDefaultPassword(t *testing.T) {
 	})
 	onSite(t, "is no difference on a site that has it", func(s *site) { s.setsPassword("Etcd.Root") })
 }
+
+func TestPasswordThatCannotBeResolved(t *testing.T) {
+	onSite(t, "root's, before authentication is on", func(s *site) {
+		s.wantsPassword(`"{{ vault_root }}"`)
+		s.mustRefuse("inventory-sound", "etcd_root_password", "cannot be resolved")
+	})
+	onSite(t, "that of a PostgreSQL cluster", func(s *site) {
+		s.withLogins()
+		s.wantsClientPassword("first", `"{{ vault_shop }}"`)
+		s.mustRefuse("inventory-sound", "pg_etcd_password", "cannot be resolved")
+	})
+}

@@ -21,7 +21,7 @@ import (
 func Protections() []plan.Safeguard {
 	return []plan.Safeguard{
 		step.InventorySettingsValid(), schemeStays(), noDowngrade(), protectiveSettingsStay(), quotaFits(),
-		rootKeepsSecret(), rootPasswordApplies(),
+		passwordsAreKnown(), rootKeepsSecret(), rootPasswordApplies(),
 	}
 }
 

@@ -177,3 +177,18 @@ func TestSiteChangesAfterAKill(t *testing.T) {
 		require.Equal(s.T, first.commands, again.commands)
 	})
 }
+
+func TestAnotherRunHasAMemberDown(t *testing.T) {
+	onSite(t, "apply names that run", func(s *site) {
+		kill, _ := s.Hold(s.Other(), procedure.AddMember{Host: d})
+		defer kill()
+		s.powerOff(a)
+		s.wants(members(1, 2, 3), slower)
+		op, p := s.prepare()
+		_, err := op.Do(p)
+		var refusal *plan.Refusal
+		require.ErrorAs(s.T, err, &refusal)
+		require.Equal(s.T, "lock", refusal.Safeguard, refusal.Text())
+		require.Contains(s.T, refusal.Found, "addMember "+d)
+	})
+}

@@ -16,7 +16,7 @@ import (
 // good news. None of them relies on a record of the admin host. They read the keys of every Patroni scope.
 func Safeguards(v view.View, c Comparison) []plan.Safeguard {
 	if c.Has(Cluster) {
-		return slices.Concat([]plan.Safeguard{guard.InventoryValid(), noDatabaseExists()}, step.EndpointHostsReachable(v))
+		return slices.Concat([]plan.Safeguard{guard.InventoryValid(), passwordsAreKnown(), noDatabaseExists()}, step.EndpointHostsReachable(v))
 	}
 	needs := slices.Concat([]plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid()}, Protections(), clusterIsSound(v, c))
 	needs = append(needs, namesMatch())
