@@ -68,13 +68,18 @@ func (b Backup) Replaces(older Backup) bool {
 	return isLater && !b.HasFailedProof && 2*b.Keys >= older.Keys
 }
 
-// Expired returns the backups that at least keep others replace. The newest proven one is never among them.
+func (b Backup) hasLostDataOf(older Backup) bool {
+	return older.Keys > 0 && !older.HasFailedProof && !b.Replaces(older)
+}
+
+// Expired returns the backups that at least keep others replace. The newest proven one is never among them, nor
+// are the Unreplaced ones.
 func Expired(backups []Backup, keep int) (expired []Backup) {
 	if keep < 1 {
 		return nil
 	}
 	for i, b := range backups {
-		if hasExpired(b, backups[i+1:], keep) {
+		if !backups[len(backups)-1].hasLostDataOf(b) && hasExpired(b, backups[i+1:], keep) {
 			expired = append(expired, b)
 		}
 	}
@@ -107,7 +112,7 @@ func Unreplaced(backups []Backup) (kept []Backup) {
 	}
 	last := backups[len(backups)-1]
 	for _, b := range backups[:len(backups)-1] {
-		if b.Keys > 0 && !b.HasFailedProof && !last.Replaces(b) {
+		if last.hasLostDataOf(b) {
 			kept = append(kept, b)
 		}
 	}
