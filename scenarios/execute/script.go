@@ -40,7 +40,7 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	defer w.Close()
 	timeout := cmp.Or(ex.script.timeout, defaultScriptTimeout)
 	began := time.Now()
-	running, stop := ex.Meter.WithTimeout(ctx, timeout)
+	running, stop := context.WithCancel(ctx)
 	defer stop()
 	m := &scriptMonitor{executor: ex, cluster: w, recorder: ex.Quorum.Monitor(), out: ex.Dir.Path(p.out), unread: began}
 	m.output = newOutputReader(m.out)
@@ -49,7 +49,14 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	}
 	spec := rig.ShellSpec{Line: p.args[1], Dir: ex.script.dir, Gated: m.awaited(), Traced: true}
 	ex.InventoryMayDiffer = true // a runbook need not edit the inventory
-	o, err := ex.AttendShell(running, m.out, spec, func(script *rig.ShellProcess) { m.attend(ctx, script) })
+	o, err := ex.AttendShell(running, m.out, spec, func(script *rig.ShellProcess) {
+		began = time.Now() // the time that the lab needs to start the script does not count
+		limited, end := ex.Meter.WithTimeout(ctx, timeout)
+		defer end()
+		defer context.AfterFunc(limited, stop)()
+		m.attend(ctx, script)
+		<-script.Done()
+	})
 	ex.catchUp(ctx)
 	ex.Quorum.Scripts = append(ex.Quorum.Scripts, quorum.Script{Began: o.Began, Calls: m.made})
 	if err = errors.Join(err, m.err); err != nil {
