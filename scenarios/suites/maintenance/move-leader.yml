@@ -45,6 +45,8 @@ description: >-
 tier: nightly
 suites: [maintenance]
 cluster: built-in
+before:
+  - moveLeader -to=10.10.10.10 # the named member may have won the first election
 run: moveLeader -to=10.10.10.12
 faults:
   - kill:10.10.10.12@transfer-leader.recorded
