@@ -56,7 +56,9 @@ func (x *exploration) text() string {
 	describe := func(title string, o search.Outcome, trials int, file string) {
 		r := x.results[o.Trial.String()]
 		r.Scenario.File = cmp.Or(file, r.Scenario.File)
-		fmt.Fprintf(&b, "\n%s, in %s\n  fault: %s\n  why: %s\n  report: %s\n  again: %s\n", title, textfmt.Pluralize(trials, "trial"), o.Trial, o.Reason, o.Report, execute.RerunCommand(r, x.Prefix))
+		fmt.Fprintf(&b, "\n%s, in %s\n", title, textfmt.Pluralize(trials, "trial"))
+		fmt.Fprintf(&b, "  fault: %s\n  why: %s\n", o.Trial, o.Reason)
+		fmt.Fprintf(&b, "  report: %s\n  again: %s\n", o.Report, execute.RerunCommand(r, x.Prefix))
 	}
 	for _, w := range x.baseline.Summary.Warnings {
 		fmt.Fprintf(&b, "\nwarning without faults: %s: %s\n", w.Checker, wording.FirstLine(w.Reason))

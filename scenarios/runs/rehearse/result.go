@@ -105,7 +105,8 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 		}
 	}
 	if d := sum.Database; d != nil {
-		b.WriteString(wording.Fold("PostgreSQL: ", fmt.Sprintf("%d acknowledged rows, %d lost, longest gap %.0f ms, %s", d.AckedRows, d.LostRows, d.MaxWriteGapMS, textfmt.Pluralize(d.Failovers, "failover"))))
+		rows := fmt.Sprintf("%d acknowledged rows, %d lost, longest gap %.0f ms", d.AckedRows, d.LostRows, d.MaxWriteGapMS)
+		b.WriteString(wording.Fold("PostgreSQL: ", rows+", "+textfmt.Pluralize(d.Failovers, "failover")))
 	}
 	if sum.AckedWrites > 0 {
 		b.WriteString(wording.Fold("etcd: ", result.WritesText(&sum)))
