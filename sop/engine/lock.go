@@ -56,6 +56,16 @@ type lockScope struct {
 	subjects           []string // hosts to lock although they are not in the inventory
 }
 
+// hostsToClaim returns the hosts that a lock on the hosts covers.
+func (where lockScope) hostsToClaim(v view.View) (names []string) {
+	for _, hv := range v.Hosts {
+		if _, wanted := v.Wanted.Host(hv.Name); (wanted || slices.Contains(where.subjects, hv.Name)) && hv.Reachable() {
+			names = append(names, hv.Name)
+		}
+	}
+	return names
+}
+
 // lockScopeOf says where a plan is locked. Whatever keeps the lock out of the cluster, it is on the hosts then.
 func lockScopeOf(pl plan.Plan, v view.View) lockScope {
 	where := lockScope{subjects: pl.Subjects}
@@ -85,31 +95,41 @@ func acquireLock(ctx context.Context, s *observe.Observer, v view.View, procedur
 	self := s.Self
 	self.Procedure, self.Started = procedure, s.Now()
 	if where.onHosts {
-		for _, hv := range v.Hosts {
-			if _, wanted := v.Wanted.Host(hv.Name); (wanted || slices.Contains(where.subjects, hv.Name)) && hv.Reachable() {
-				self.Claims = append(self.Claims, hv.Name)
-			}
-		}
+		self.Claims = where.hostsToClaim(v)
 	}
 	if err := acquireLockFile(ctx, s, l, &self); err != nil {
 		return err
 	}
 	l.Self, l.ClusterLockPending = self, where.clusterPending
 	unlockStaleHosts(ctx, s, v, l.FormerHolder, self.Claims)
+	var err error
 	if where.inCluster {
-		if err := acquireLockKey(ctx, s, l, self, waiting); err != nil {
-			releaseLockParts(ctx, s, l)
-			return err
-		}
+		err = acquireLockKey(ctx, s, l, self, waiting)
 	}
-	if where.onHosts {
-		if err := lockHosts(ctx, s, l, v, self.Claims); err != nil {
-			releaseLockParts(ctx, s, l)
-			return err
-		}
+	if isTransient(err) && ctx.Err() == nil {
+		err = goOnWithoutLease(ctx, s, l, v, where)
+	}
+	if err == nil {
+		err = lockHosts(ctx, s, l, v, l.Self.Claims)
+	}
+	if err != nil {
+		releaseLockParts(ctx, s, l)
+		return err
 	}
 	s.Run().Lock.Store(l)
 	return nil
+}
+
+// goOnWithoutLease moves the lock to the hosts, as during an election, after the cluster has failed to commit
+// it. That can last: members with conflicting raft logs confirm reads and commit nothing, until a restore.
+func goOnWithoutLease(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, where lockScope) error {
+	if err := checkUnlocked(ctx, s); err != nil {
+		return err
+	}
+	l.Lease = 0 // it expires, with the key if that was committed after all
+	l.ClusterLockPending = !where.onHosts
+	l.Self.Claims = where.hostsToClaim(v)
+	return writeHolder(l.File, l.Self)
 }
 
 // acquirePendingLock takes the lock in the cluster once the alarm or the election that prevented this is over. A later

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -218,6 +219,58 @@ func TestLockAfterAnAlarm(t *testing.T) {
 		require.NoError(g.T, err, op.Transcript())
 		require.True(g.T, met)
 		require.Empty(g.T, g.Etcd().Keys)
+	})
+}
+
+// A cluster can confirm reads and commit no write. A procedure that stops it locks the hosts instead, unless
+// another run holds the key. Any other procedure is refused, or takes the key once writes succeed again.
+func TestLockInAClusterThatCommitsNothing(t *testing.T) {
+	commitNothing := func(g *fake.Rig, until time.Time) {
+		g.World.Mu.Lock()
+		defer g.World.Mu.Unlock()
+		g.World.Hazards = func(_, what string) fake.Fault {
+			return fake.Fault{Drop: slices.Contains([]string{"grant", "put", "revoke"}, what) && time.Now().Before(until)}
+		}
+	}
+	addMember := procedure.AddMember{Host: fake.Hosts[3]}
+	t.Run("a stop of all members", func(t *testing.T) {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			commitNothing(g, time.Now().Add(time.Hour))
+			_, finish := g.Hold(g.Operator(), procedure.StopCluster{})
+			g.Refused(g.Other(), procedure.StopCluster{}, "lock")
+			require.NoError(g.T, finish())
+			for _, h := range fake.Hosts[:3] {
+				require.Empty(g.T, g.World.Machines[h].Claim.Token, h)
+			}
+		})
+	})
+	t.Run("another run holds the key", func(t *testing.T) {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			kill, _ := g.Hold(g.Operator(), addMember)
+			defer kill()
+			commitNothing(g, time.Now().Add(time.Hour))
+			r := g.Refused(g.Other(), procedure.StopCluster{}, "lock")
+			require.Contains(g.T, r.Found, addMember.String())
+		})
+	})
+	t.Run("a change of members", func(t *testing.T) {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			commitNothing(g, time.Now().Add(time.Hour))
+			require.False(g.T, g.Refused(g.Operator(), addMember, "probe-write").Changed)
+		})
+	})
+	t.Run("writes succeed again", func(t *testing.T) {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			commitNothing(g, time.Now().Add(15*time.Second))
+			_, finish := g.Hold(g.Operator(), addMember)
+			g.Refused(g.Other(), procedure.AddMember{Host: fake.Hosts[4]}, "lock")
+			require.NoError(g.T, finish())
+			require.Empty(g.T, g.Etcd().Keys)
+		})
 	})
 }
 

@@ -1,8 +1,10 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -153,12 +155,13 @@ func (s *Connections) VoterFor(ctx context.Context, v view.View, not uint64) (Et
 	if l, ok := v.Leader(); ok && l.ID != not && v.Alive(l) {
 		return s.MemberConn(ctx, v.LookOf(l.ID).Endpoint)
 	}
-	for _, m := range v.LivingVoters() {
-		if m.ID != not {
-			return s.MemberConn(ctx, v.LookOf(m.ID).Endpoint)
-		}
+	others := slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool { return m.ID == not })
+	if len(others) == 0 {
+		return nil, errors.New("no voter answers")
 	}
-	return nil, errors.New("no voter answers")
+	// A voter in an earlier term may never catch up, and then answers no linearizable request.
+	latest := slices.MaxFunc(others, func(a, b view.Member) int { return cmp.Compare(v.LookOf(a.ID).Term, v.LookOf(b.ID).Term) })
+	return s.MemberConn(ctx, v.LookOf(latest.ID).Endpoint)
 }
 
 // localAddrs returns the local addresses of the connections to members.

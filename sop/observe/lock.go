@@ -43,7 +43,7 @@ type RunLock struct {
 	LockedHosts        []string // host names
 	FormerHolder       Holder   // the file's previous holder, if it exited without releasing the lock
 	Self               Holder
-	ClusterLockPending bool            // an alarm has prevented taking the lock in the cluster
+	ClusterLockPending bool            // the cluster could not grant the lease yet, as during an alarm
 	Ctx                context.Context // ends when the lock is released; nil without a lease
 	Checks             sync.WaitGroup  // of beginLockCheck
 	Stop               context.CancelFunc

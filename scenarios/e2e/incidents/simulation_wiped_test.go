@@ -1,9 +1,14 @@
 package incidents
 
 import (
+	"context"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
@@ -61,4 +66,70 @@ func appendEntryOfNewLeader(t *testing.T, dir string) {
 	entry := &raftpb.Entry{Term: state.Term, Index: new(entries[len(entries)-1].GetIndex() + 1)}
 	require.NoError(t, log.Save(state, []*raftpb.Entry{entry}))
 	require.NoError(t, log.Close())
+}
+
+// Wiped members can found a cluster whose quorum needs a member with the old data. That member answers
+// heartbeats, and rejects new raft entries. So the cluster confirms reads, and commits no write.
+func TestClusterThatCommitsNothingIsRestored(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	labtest.NeedNamespaces(t)
+	in, err := incident.Parse("3 pigsty new records; partition 0; stop 1 2; reinstall 1 2")
+	require.NoError(t, err)
+	s, _ := newSimulation(t, in.Cluster)
+	s.write()
+	for _, e := range in.Events {
+		s.damage(e)
+	}
+	old, stays, leaves := s.hosts[0], s.hosts[1], s.hosts[2]
+	commits := func() bool {
+		_, isAcknowledged := s.put(stays, "/probe/")
+		return isAcknowledged
+	}
+	// Later terms make the logs conflict, and a longer log keeps the old member from leading.
+	for range 3 {
+		require.True(t, s.until(time.Minute, func() bool { return s.moveLeader(stays, leaves) }))
+		require.True(t, s.until(time.Minute, func() bool { return s.moveLeader(leaves, stays) }))
+	}
+	for range 30 {
+		require.True(t, s.until(time.Minute, commits))
+	}
+	s.healNetwork()
+	systemctl := func(verb host.Verb) {
+		require.NoError(t, s.Rig.Lab.Host(leaves).Do(t.Context(), host.Systemctl{Verb: verb, Unit: config.UnitName}))
+	}
+	// A leader that is elected after the stop confirms no read, so an election means another attempt.
+	require.True(t, s.until(3*time.Minute, func() bool {
+		systemctl(host.Start)
+		require.True(t, s.until(time.Minute, func() bool {
+			return s.statusOf(old).GetLeader() != 0 && s.moveLeader(leaves, stays) && commits()
+		}))
+		systemctl(host.Stop)
+		return slices.Contains(s.serving(), stays)
+	}))
+	require.False(t, commits())
+	s.incident = in
+	require.NoError(t, s.followStatus())
+}
+
+// statusOf returns what the member on a host reports, or nil if it does not answer.
+func (s *simulation) statusOf(h string) (status *pb.StatusResponse) {
+	s.ask(h, func(ctx context.Context, c *clientv3.Client) error {
+		r, err := c.Status(ctx, c.Endpoints()[0])
+		status = (*pb.StatusResponse)(r)
+		return err
+	})
+	return status
+}
+
+// moveLeader reports whether the member on one host leads already, or has taken over from the other.
+func (s *simulation) moveLeader(from, to string) bool {
+	heir := s.statusOf(to)
+	if heir == nil {
+		return false
+	}
+	return heir.Leader == heir.Header.MemberId || s.ask(from, func(ctx context.Context, c *clientv3.Client) error {
+		_, err := c.MoveLeader(ctx, heir.Header.MemberId)
+		return err
+	})
 }
