@@ -31,7 +31,7 @@ func (r *Runbook) AddUser(user, passwordFile string) *Step {
 	if passwordFile == "" {
 		r.report("the password file of user %s is empty: give its path", user)
 	}
-	return r.addChange(etcdChange{
+	s := r.addChange(etcdChange{
 		id:      "add-user",
 		kind:    plan.ActAddUser,
 		title:   fmt.Sprintf("add the user %s, with the password in %s", user, passwordFile),
@@ -45,6 +45,8 @@ func (r *Runbook) AddUser(user, passwordFile string) *Step {
 		},
 		holds: authShows("the user "+user, func(a *view.AuthState) bool { return a.Users[user] != nil }),
 	})
+	s.adds = account{aUser, user}
+	return s
 }
 
 // password reads a password file, or creates it. The file comes first, so that no kill can lose the password.
@@ -85,14 +87,13 @@ func (r *Runbook) DeleteUser(user string) *Step {
 		},
 		holds: authShows("that "+user+" is gone", func(a *view.AuthState) bool { return a.Users[user] == nil }),
 	})
-	s.safeguard = loginIsUnused(func(_ *view.AuthState, name string) bool { return name == user })
-	return s
+	return s.guardedBy(loginIsUnused(func(_ *view.AuthState, name string) bool { return name == user }))
 }
 
 // AddRole creates a role, unless it exists.
 func (r *Runbook) AddRole(role string) *Step {
 	r.validateName(role)
-	return r.addChange(etcdChange{
+	s := r.addChange(etcdChange{
 		id:      "add-role",
 		kind:    plan.ActAddRole,
 		title:   "add the role " + role,
@@ -103,6 +104,8 @@ func (r *Runbook) AddRole(role string) *Step {
 		},
 		holds: authShows("the role "+role, func(a *view.AuthState) bool { return a.Roles[role] != nil }),
 	})
+	s.adds = account{aRole, role}
+	return s
 }
 
 // DeleteRole deletes a role, if it exists. It has the safeguard of DeleteUser, for each user with that role.
@@ -119,8 +122,7 @@ func (r *Runbook) DeleteRole(role string) *Step {
 		},
 		holds: authShows("that "+role+" is gone", func(a *view.AuthState) bool { return a.Roles[role] == nil }),
 	})
-	s.safeguard = loginIsUnused(func(a *view.AuthState, name string) bool { return slices.Contains(a.Users[name], role) })
-	return s
+	return s.guardedBy(loginIsUnused(func(a *view.AuthState, name string) bool { return slices.Contains(a.Users[name], role) }))
 }
 
 // Access is what a role may do with keys.
@@ -158,11 +160,11 @@ func (r *Runbook) GrantPrefix(role, prefix string, access Access) *Step {
 		allowsWrites := func(p *authpb.Permission) bool {
 			return string(p.Key) == prefix && string(p.RangeEnd) == end && p.PermType != clientv3.PermRead
 		}
-		s.safeguard = loginIsUnused(func(a *view.AuthState, user string) bool {
+		s.guardedBy(loginIsUnused(func(a *view.AuthState, user string) bool {
 			return slices.Contains(a.Users[user], role) && slices.ContainsFunc(a.Roles[role], allowsWrites)
-		})
+		}))
 	}
-	return s
+	return s.needsAccounts(account{aRole, role})
 }
 
 // GrantRole gives a user a role.
@@ -178,7 +180,7 @@ func (r *Runbook) GrantRole(user, role string) *Step {
 			return err
 		},
 		holds: authShows("that role", func(a *view.AuthState) bool { return slices.Contains(a.Users[user], role) }),
-	})
+	}).needsAccounts(account{aUser, user}, account{aRole, role})
 }
 
 func (r *Runbook) validateName(name string) {

@@ -66,8 +66,7 @@ func (r *Runbook) Put(key, value string) *Step {
 			return err
 		},
 	})
-	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(oneKey(key)) }
-	return s
+	return s.guardedBy(func(e *execution) plan.Safeguard { return e.keysAreUnused(oneKey(key)) })
 }
 
 func (r *Runbook) validateKey(key string) {
@@ -97,8 +96,7 @@ func (r *Runbook) Delete(key string) *Step {
 			return err
 		},
 	})
-	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(oneKey(key)) }
-	return s
+	return s.guardedBy(func(e *execution) plan.Safeguard { return e.keysAreUnused(oneKey(key)) })
 }
 
 // DeletePrefix deletes the keys below a prefix. That must end with a slash, so that /service/pg1/ spares
@@ -130,7 +128,7 @@ func (r *Runbook) DeletePrefix(prefix string) *Step {
 		},
 	})
 	s.deletes = prefix
-	s.safeguard = func(e *execution) plan.Safeguard { return e.keysAreUnused(leasedBelow(prefix)) }
+	s.guardedBy(func(e *execution) plan.Safeguard { return e.keysAreUnused(leasedBelow(prefix)) })
 	r.guardDeletion(s)
 	return s
 }

@@ -107,11 +107,11 @@ func (e *execution) Outlook() plan.Outlook {
 	return outlook
 }
 
-// guardedSteps returns the ready-made steps that remain, each with the safeguard that is checked at its turn.
+// guardedSteps returns the ready-made steps that remain, each with the safeguards that are checked at its turn.
 func (o *outline) guardedSteps() (all []laterPart) {
 	for _, s := range slices.Concat(o.e.list.steps, o.e.list.finalSteps) {
-		if s.safeguard != nil && !s.isFinished() && o.view.Linear {
-			guarded := plan.Plan{Needs: []plan.Safeguard{s.safeguard(o.e)}, Stages: []plan.Stage{laterStage(s.id, s.title)}}
+		if len(s.safeguards) > 0 && !s.isFinished() && o.view.Linear {
+			guarded := plan.Plan{Needs: s.needs(o.e), Stages: []plan.Stage{laterStage(s.id, s.title)}}
 			all = append(all, laterPart{s, forecast{plan: guarded, view: o.view}})
 		}
 	}
@@ -332,8 +332,8 @@ func (e *execution) firstSafeguards() (needs []plan.Safeguard) {
 		case s.isFinished(), s.isSnapshot():
 		case s.kind != readyMadeStep:
 			return needs
-		case s.safeguard != nil:
-			needs = append(needs, s.safeguard(e))
+		default:
+			needs = append(needs, s.needs(e)...)
 		}
 	}
 	return needs

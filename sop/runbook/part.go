@@ -200,9 +200,7 @@ func (p *part) planStep(s *Step) plan.Step {
 	if p.isRunning {
 		planned.Needs = append(planned.Needs, e.passedOnTo(s)...)
 	}
-	if s.safeguard != nil {
-		planned.Needs = append(planned.Needs, s.safeguard(e))
-	}
+	planned.Needs = append(planned.Needs, s.needs(e)...)
 	tracker := plan.Tracker{IsUrgent: s.isOnce, Timeout: s.timeout}
 	tracker.Begin = func(ctx context.Context, v view.View) error {
 		if p.isFinal { // the record does not have its progress

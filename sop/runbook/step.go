@@ -30,11 +30,12 @@ type Step struct {
 
 	action func(e *execution) plan.Act
 	// holds is nil unless an observation can show that nothing is left to do.
-	holds     func(e *execution, v view.View) error
-	safeguard func(e *execution) plan.Safeguard // a built-in one; may be nil
-	call      command.Call                      // of a builtInStep
-	deletes   string                            // the prefix of a DeletePrefix
-	output    *Output                           // of a command whose output is kept
+	holds      func(e *execution, v view.View) error
+	safeguards []func(e *execution) plan.Safeguard // the built-in ones
+	adds       account                             // of an AddUser or an AddRole
+	call       command.Call                        // of a builtInStep
+	deletes    string                              // the prefix of a DeletePrefix
+	output     *Output                             // of a command whose output is kept
 
 	stop *Step // the first step of its block; nil outside of one
 	// isOptional is set on the stop of a Reboot that is in no WhileStopped. Its host may have no member.
@@ -115,6 +116,20 @@ func (s *Step) isSnapshot() bool { return s.is(advice.TargetSnapshot) }
 func (s *Step) changesNothing() bool { return s.kind == waitStep || s.isSnapshot() }
 
 func (s *Step) isBegun() bool { return s.progress.State == statedir.StepBegun }
+
+// guardedBy gives a ready-made step a built-in safeguard.
+func (s *Step) guardedBy(safeguard func(e *execution) plan.Safeguard) *Step {
+	s.safeguards = append(s.safeguards, safeguard)
+	return s
+}
+
+// needs returns the step's built-in safeguards.
+func (s *Step) needs(e *execution) (all []plan.Safeguard) {
+	for _, safeguard := range s.safeguards {
+		all = append(all, safeguard(e))
+	}
+	return all
+}
 
 func (s *Step) isFinished() bool {
 	return s.progress.State == statedir.StepDone || s.progress.State == statedir.StepSkipped

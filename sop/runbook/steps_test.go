@@ -78,6 +78,30 @@ func TestOnboardAndOffboard(t *testing.T) {
 	})
 }
 
+func TestMistypedAccountIsRefusedBeforeTheFirstChange(t *testing.T) {
+	for missing, grant := range map[string]func(*runbook.Runbook){
+		"role reader": func(r *runbook.Runbook) { r.GrantRole("app", "reader") },
+		"user ap":     func(r *runbook.Runbook) { r.GrantRole("ap", "app") },
+		"role ap":     func(r *runbook.Runbook) { r.GrantPrefix("ap", "/app/", runbook.Read) },
+		"role later": func(r *runbook.Runbook) {
+			r.GrantRole("app", "later")
+			r.AddRole("later")
+		},
+	} {
+		onSite(t, func(s *site) {
+			mistyped := call{list: func(r *runbook.Runbook) {
+				r.AddRole("app")
+				r.AddUser("app", "secrets/app")
+				grant(r)
+			}}
+			pl, v := s.dryRun(mistyped)
+			require.Len(t, pl.Objections(v), 1, missing)
+			s.mustRefuse(mistyped, safeguard.KnownAccount, "etcd has no "+missing+",")
+			require.Empty(t, s.Etcd().Roles)
+		})
+	}
+}
+
 func TestKeysThatComeIntoUseAreNotDeleted(t *testing.T) {
 	rows := []struct {
 		key       string

@@ -166,4 +166,5 @@ const (
 	StaysStopped        = "stays-stopped"
 	KeysInUse           = "keys-in-use"
 	LoginInUse          = "login-in-use"
+	KnownAccount        = "known-account"
 )

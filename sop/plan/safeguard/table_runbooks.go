@@ -28,4 +28,8 @@ var ofRunbooks = []Declaration{{
 		"take write access from such a role. It also refuses while a database host cannot be reached",
 	Risk:   "that client is locked out; if it is Patroni, its PostgreSQL stops accepting writes",
 	ByHand: show.Shell("etcdctl user list"),
+}, {
+	Name:   "known-account",
+	Checks: "refuses `GrantRole` and `GrantPrefix` for a user or a role that does not exist, unless an earlier step adds it",
+	ByHand: show.Shell("etcdctl user list; etcdctl role list"),
 }}
