@@ -37,6 +37,8 @@ type Crash struct {
 	At   time.Time // by the host's clock; zero if the line has no time
 }
 
+func (c Crash) showsLostData() bool { return c.Kind == CrashLostLog || c.Kind == CrashDamaged }
+
 const (
 	// UnknownFlagError precedes the name of a flag that etcd does not have.
 	UnknownFlagError    = "flag provided but not defined: -"

@@ -70,7 +70,8 @@ func MemberStateOn(v View, name string) MemberState {
 		}
 		if c, _ := CopyOn(v, name); s.Crash.Line == "" && c.Cluster != 0 && c.WALDamage != "" && !s.Unit.Runs() {
 			s.Crash = Crash{Kind: CrashDamaged, Line: c.WALDamage}
-		} else if s.Crash.Kind == CrashNone && !v.Linear && beganAgain(s.Member, c) {
+		} else if !s.Crash.showsLostData() && !v.Linear && beganAgain(s.Member, c) {
+			// Whatever else makes it exit, it must not count as a voter that still has its data.
 			s.Crash = Crash{Kind: CrashLostLog, Line: "the member has served before, but its WAL is new and empty"}
 		}
 	}
@@ -143,7 +144,7 @@ func (s MemberState) RunsWithDefaults(v View) bool {
 
 // HasLostData reports whether the member cannot come back with the data that it has.
 func (s MemberState) HasLostData() bool {
-	return s.Data == DataMissing || s.Data == DataForeign || s.Data == DataRemoved || s.Crash.Kind == CrashLostLog || s.Crash.Kind == CrashDamaged
+	return s.Data == DataMissing || s.Data == DataForeign || s.Data == DataRemoved || s.Crash.showsLostData()
 }
 
 // HasWrongPeerURL reports whether the member list has another peer URL than the inventory.

@@ -50,6 +50,7 @@ func TestWhetherAMemberHasLostItsData(t *testing.T) {
 	unused := func(c *copies.Copy) { c.Empty, c.UnusedLog = true, true }
 	outage := func() *Site { return New().Stop(B, C) }
 	row("it began a new log during an outage", outage().Surveyed(unused, C), true)
+	row("and exits for another reason", New().Stop(B).Crash("panic: need non-empty snapshot", C).Surveyed(unused, C), true)
 	row("a quorum will fill that", New().Stop(C).Surveyed(unused, C), false)
 	row("it has never served", outage().Unpublished(C).Surveyed(unused, C), false)
 	row("it is a learner", outage().Learner(C).Surveyed(unused, C), false)

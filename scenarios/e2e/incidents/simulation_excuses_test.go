@@ -24,7 +24,7 @@ type failedRemedy struct {
 	target string
 	// exited are the hosts that the command names and on which etcd has exited, for the first time.
 	exited []int
-	// beganServing are the hosts that serve now, did not when status ran, and were not started by a remedy.
+	// beganServing are the hosts that have begun to serve since status ran, and were not started by a remedy.
 	beganServing []int
 }
 
@@ -46,7 +46,7 @@ func (f failedRemedy) excusedBy(in incident.Incident) bool {
 		timedOut := f.Ended.Sub(f.Began) >= plan.StandardDeadlines()[plan.Starting]
 		return f.target == "startMember" && atStart && !timedOut && slices.ContainsFunc(f.exited, in.MayCrash)
 	case output.ExitRefused: // wiped members have founded a cluster since status ran
-		aboutServingCluster := []string{"second-cluster", "living-quorum", "remembered-cluster", "inventory-agrees", "last-copy"}
+		aboutServingCluster := []string{"second-cluster", "votes", "living-quorum", "remembered-cluster", "inventory-agrees", "last-copy"}
 		return slices.Contains(aboutServingCluster, refusedBy(f.Journal)) && in.New && slices.ContainsFunc(f.beganServing, in.Wipes)
 	}
 	return false
@@ -62,9 +62,10 @@ func refusedBy(log []journal.Record) string {
 
 // observeFailure adds to the outcome of a command what the lab knows.
 func (s *simulation) observeFailure(args []string, o rig.Outcome) failedRemedy {
-	f, serving := failedRemedy{Outcome: o, target: args[0]}, s.serving()
+	f, serving, ready := failedRemedy{Outcome: o, target: args[0]}, s.serving(), s.ready()
 	for n, h := range s.hosts {
-		if slices.Contains(serving, h) && !slices.Contains(s.expectedUp, h) {
+		becameReady := slices.Contains(ready, h) && !slices.Contains(s.wasReady, h) // it may have lost its quorum again
+		if (slices.Contains(serving, h) || becameReady) && !slices.Contains(s.expectedUp, h) {
 			f.beganServing = append(f.beganServing, n)
 		}
 		named := len(args) > 1 && slices.Contains(strings.Split(args[1], ","), s.Rig.ListedAs(h))

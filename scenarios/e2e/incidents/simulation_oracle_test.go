@@ -67,10 +67,17 @@ func (s *simulation) until(limit time.Duration, met func() bool) bool {
 	return true
 }
 
-// pid returns the process ID of the etcd on a host, or 0.
-func (s *simulation) pid(h string) int {
+func (s *simulation) unit(h string) host.Unit {
 	facts, _ := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
-	return facts.Units[config.UnitName].PID
+	return facts.Units[config.UnitName]
+}
+
+// pid returns the process ID of the etcd on a host, or 0.
+func (s *simulation) pid(h string) int { return s.unit(h).PID }
+
+// ready returns the hosts whose etcd has finished its start. That takes a committed raft entry.
+func (s *simulation) ready() []string {
+	return slices.DeleteFunc(slices.Clone(s.hosts), func(h string) bool { return s.gone[h] || s.unit(h).Active != "active" })
 }
 
 // inSight reports whether the admin host reaches a host.

@@ -3,6 +3,7 @@ package incidents
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,7 +31,9 @@ func TestWipedMembersAreFoundAfterTheirElection(t *testing.T) {
 	in, err := incident.Parse("5 pigsty new records; stop 0; partition 1 2 3; reinstall 2 3 4")
 	require.NoError(t, err)
 	s, _ := newSimulation(t, in.Cluster)
-	s.write()
+	for range 30 { // each later election adds an entry to the new logs, which must stay shorter
+		s.write()
+	}
 	for _, e := range in.Events {
 		s.damage(e)
 	}
@@ -42,27 +45,43 @@ func TestWipedMembersAreFoundAfterTheirElection(t *testing.T) {
 	}
 	s.healNetwork()
 
-	due, err := judge.NeedingAction(s.etcdrill(nil, "status", "-json", "-check"))
-	require.NoError(t, err)
-	require.Equal(t, "majority-lost", due[0].ID, "%s: %s", due[0].Message, due[0].Remedy)
-	var found []string
-	for _, d := range due {
-		if d.ID == "member-wiped" {
-			found = append(found, d.Host)
+	requireAllFound := func() {
+		due, err := judge.NeedingAction(s.etcdrill(nil, "status", "-json", "-check"))
+		require.NoError(t, err)
+		require.Equal(t, "majority-lost", due[0].ID, "%s: %s", due[0].Message, due[0].Remedy)
+		var found []string
+		for _, d := range due {
+			if d.ID == "member-wiped" {
+				found = append(found, d.Host)
+			}
 		}
+		require.ElementsMatch(t, wiped, found)
 	}
-	require.ElementsMatch(t, wiped, found)
+	requireAllFound()
+
+	// Two of them win the vote of the member that has the data. Their leader then panics, because its log is too short.
+	for _, h := range wiped[:2] {
+		start := host.Systemctl{Verb: host.Start, Unit: config.UnitName, NoBlock: true}
+		require.NoError(t, s.Rig.Lab.Host(h).Do(t.Context(), start))
+	}
+	hasPanicked := func(h string) bool {
+		facts, err := s.Rig.Lab.Host(h).Look(t.Context(), host.Question{Journals: []string{config.UnitName}})
+		require.NoError(t, err)
+		return strings.Contains(facts.Journals[config.UnitName], "need non-empty snapshot")
+	}
+	require.True(t, s.until(time.Minute, func() bool { return slices.ContainsFunc(wiped, hasPanicked) }))
+	requireAllFound()
 	s.incident = in
 	require.NoError(t, s.followStatus())
 }
 
-// appendEntryOfNewLeader adds an empty entry of the next term to a WAL, and does not commit it.
+// appendEntryOfNewLeader adds an empty entry of a later term to a WAL, and does not commit it.
 func appendEntryOfNewLeader(t *testing.T, dir string) {
 	log, err := wal.Open(nil, dir, &walpb.Snapshot{Index: new(uint64(0)), Term: new(uint64(0))})
 	require.NoError(t, err)
 	_, state, entries, err := log.ReadAll()
 	require.NoError(t, err)
-	state.Term = new(state.GetTerm() + 1)
+	state.Term = new(state.GetTerm() + 10)
 	entry := &raftpb.Entry{Term: state.Term, Index: new(entries[len(entries)-1].GetIndex() + 1)}
 	require.NoError(t, log.Save(state, []*raftpb.Entry{entry}))
 	require.NoError(t, log.Close())
