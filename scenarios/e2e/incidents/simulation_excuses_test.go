@@ -24,7 +24,7 @@ type failedRemedy struct {
 	target string
 	// exited are the hosts that the command names and on which etcd has exited, for the first time.
 	exited []int
-	// beganServing are the hosts that have begun to serve since status ran, and were not started by a remedy.
+	// beganServing are the hosts that serve or lead now, did not serve when status ran, and were not started by a remedy.
 	beganServing []int
 }
 
@@ -62,10 +62,12 @@ func refusedBy(log []journal.Record) string {
 
 // observeFailure adds to the outcome of a command what the lab knows.
 func (s *simulation) observeFailure(args []string, o rig.Outcome) failedRemedy {
-	f, serving, ready := failedRemedy{Outcome: o, target: args[0]}, s.serving(), s.ready()
+	f, serving := failedRemedy{Outcome: o, target: args[0]}, s.serving()
+	if len(serving) > 0 { // their leader may not have finished its start, and then answers no client
+		serving = append(serving, s.leaderOf(serving[0]))
+	}
 	for n, h := range s.hosts {
-		becameReady := slices.Contains(ready, h) && !slices.Contains(s.wasReady, h) // it may have lost its quorum again
-		if (slices.Contains(serving, h) || becameReady) && !slices.Contains(s.expectedUp, h) {
+		if slices.Contains(serving, h) && !slices.Contains(s.expectedUp, h) {
 			f.beganServing = append(f.beganServing, n)
 		}
 		named := len(args) > 1 && slices.Contains(strings.Split(args[1], ","), s.Rig.ListedAs(h))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
@@ -67,17 +69,10 @@ func (s *simulation) until(limit time.Duration, met func() bool) bool {
 	return true
 }
 
-func (s *simulation) unit(h string) host.Unit {
-	facts, _ := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
-	return facts.Units[config.UnitName]
-}
-
 // pid returns the process ID of the etcd on a host, or 0.
-func (s *simulation) pid(h string) int { return s.unit(h).PID }
-
-// ready returns the hosts whose etcd has finished its start. That takes a committed raft entry.
-func (s *simulation) ready() []string {
-	return slices.DeleteFunc(slices.Clone(s.hosts), func(h string) bool { return s.gone[h] || s.unit(h).Active != "active" })
+func (s *simulation) pid(h string) int {
+	facts, _ := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
+	return facts.Units[config.UnitName].PID
 }
 
 // inSight reports whether the admin host reaches a host.
@@ -102,6 +97,34 @@ func (s *simulation) serving() []string {
 	}
 	asking.Wait()
 	return slices.DeleteFunc(hosts, func(h string) bool { return h == "" })
+}
+
+// statusOf returns what the member on a host reports, or nil if it does not answer.
+func (s *simulation) statusOf(h string) (status *pb.StatusResponse) {
+	s.ask(h, func(ctx context.Context, c *clientv3.Client) error {
+		r, err := c.Status(ctx, c.Endpoints()[0])
+		status = (*pb.StatusResponse)(r)
+		return err
+	})
+	return status
+}
+
+// leaderOf returns the host of the member that the one on a host follows, or "".
+func (s *simulation) leaderOf(h string) (leader string) {
+	id := s.statusOf(h).GetLeader()
+	s.ask(h, func(ctx context.Context, c *clientv3.Client) error {
+		list, err := c.MemberList(ctx, clientv3.WithSerializable())
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.ID == id }); i >= 0 {
+			peer, err := url.Parse(list.Members[i].PeerURLs[0])
+			require.NoError(s.t, err)
+			leader = s.Rig.Address(peer.Hostname())
+		}
+		return nil
+	})
+	return leader
 }
 
 // settle gives the running members time to start and to elect a leader.

@@ -93,7 +93,6 @@ type simulation struct {
 
 	incident   incident.Incident
 	expectedUp []string        // the hosts that served when status last ran, or that a remedy has started since
-	wasReady   []string        // the hosts whose etcd had finished its start when status last ran
 	crashed    map[string]bool // the hosts on which an advised start has revealed a fault
 	installed  bool            // the administrator has installed etcd on the spare
 }
@@ -206,7 +205,7 @@ func (s *simulation) followStatus() error {
 	for range rounds {
 		s.settle()
 		before := s.unsound()
-		s.expectedUp, s.wasReady = s.serving(), s.ready()
+		s.expectedUp = s.serving()
 		o := s.etcdrill(nil, "status", "-json", "-check", fmt.Sprint("-sudo=", s.sudo))
 		due, err := judge.NeedingAction(o)
 		if err != nil {

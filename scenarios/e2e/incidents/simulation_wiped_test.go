@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
@@ -129,16 +128,6 @@ func TestClusterThatCommitsNothingIsRestored(t *testing.T) {
 	require.False(t, commits())
 	s.incident = in
 	require.NoError(t, s.followStatus())
-}
-
-// statusOf returns what the member on a host reports, or nil if it does not answer.
-func (s *simulation) statusOf(h string) (status *pb.StatusResponse) {
-	s.ask(h, func(ctx context.Context, c *clientv3.Client) error {
-		r, err := c.Status(ctx, c.Endpoints()[0])
-		status = (*pb.StatusResponse)(r)
-		return err
-	})
-	return status
 }
 
 // moveLeader reports whether the member on one host leads already, or has taken over from the other.
