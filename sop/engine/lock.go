@@ -86,10 +86,10 @@ func lockScopeOf(pl plan.Plan, v view.View) lockScope {
 // lease grants and puts. Operations that are allowed then, such as canceling an add, must not wait for it.
 func grantsLeases(v view.View) bool { return v.Linear && len(v.Alarms()) == 0 }
 
-// acquireLock takes the lock file on the admin host. Then it takes the lock in the cluster, on the
-// hosts, or both, as where specifies. It calls waiting with a description of what it waits
-// for.
-func acquireLock(ctx context.Context, s *observe.Observer, v view.View, procedure string, where lockScope, waiting func(string)) error {
+// acquireParts takes the lock file on the admin host. Then it takes the lock in the cluster, on the
+// hosts, or both, as where specifies.
+func (lk locker) acquireParts(ctx context.Context, v view.View, procedure string, where lockScope) error {
+	s := lk.observer
 	l := &observe.RunLock{Done: make(chan struct{})}
 	close(l.Done)
 	self := s.Self
@@ -104,7 +104,7 @@ func acquireLock(ctx context.Context, s *observe.Observer, v view.View, procedur
 	unlockStaleHosts(ctx, s, v, l.FormerHolder, self.Claims)
 	var err error
 	if where.inCluster {
-		err = acquireLockKey(ctx, s, l, self, waiting)
+		err = lk.acquireKey(ctx, l)
 	}
 	if isTransient(err) && ctx.Err() == nil {
 		err = goOnWithoutLease(ctx, s, l, v, where)
@@ -120,6 +120,18 @@ func acquireLock(ctx context.Context, s *observe.Observer, v view.View, procedur
 	return nil
 }
 
+// acquireKey takes the lock in the cluster, and retries for as long as an election may take. A healthy cluster
+// can lose a request when its leader changes, and a lock on the hosts does not exclude a run that gets the key.
+func (lk locker) acquireKey(ctx context.Context, l *observe.RunLock) error {
+	return lk.retry(ctx, func() (final bool, err error) {
+		err = acquireLockKey(ctx, lk.observer, l, lk.reportWait)
+		return !isTransient(err), err
+	}, func(why error) error {
+		lk.reportWait(why.Error() + ": retrying")
+		return nil
+	})
+}
+
 // goOnWithoutLease moves the lock to the hosts, as during an election, after the cluster has failed to commit
 // it. That can last: members with conflicting raft logs confirm reads and commit nothing, until a restore.
 func goOnWithoutLease(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, where lockScope) error {
@@ -130,17 +142,6 @@ func goOnWithoutLease(ctx context.Context, s *observe.Observer, l *observe.RunLo
 	l.ClusterLockPending = !where.onHosts
 	l.Self.Claims = where.hostsToClaim(v)
 	return writeHolder(l.File, l.Self)
-}
-
-// acquirePendingLock takes the lock in the cluster once the alarm or the election that prevented this is over. A later
-// run checks for the lock only in the cluster.
-func acquirePendingLock(ctx context.Context, s *observe.Observer, v view.View, waiting func(string)) error {
-	l := s.Run().Lock.Load()
-	if l == nil || !l.ClusterLockPending || !grantsLeases(v) {
-		return nil
-	}
-	l.ClusterLockPending = false
-	return acquireLockKey(ctx, s, l, l.Self, waiting)
 }
 
 // releaseLock releases the lock. A part of the lock that it cannot reach expires later.

@@ -26,8 +26,8 @@ var errLockWithoutLease = errors.New("the key " + view.LockKey +
 // acquireLockKey creates the lock key with a lease. If the key's holder has the same host, boot
 // and lock file as this run, that holder has exited, and the key is taken over immediately.
 // For any other holder, acquireLockKey waits for the lease to expire.
-func acquireLockKey(ctx context.Context, s *observe.Observer, l *observe.RunLock, self observe.Holder, waiting func(string)) error {
-	value, err := json.Marshal(self)
+func acquireLockKey(ctx context.Context, s *observe.Observer, l *observe.RunLock, waiting func(string)) error {
+	value, err := json.Marshal(l.Self)
 	if err != nil {
 		return fmt.Errorf("take the lock: %w", err)
 	}
@@ -59,7 +59,7 @@ func acquireLockKey(ctx context.Context, s *observe.Observer, l *observe.RunLock
 			}
 			l.Lease = g.ID
 		}
-		holder, lease, err := tryLockKey(ctx, s, c, l, string(value), self)
+		holder, lease, err := tryLockKey(ctx, s, c, l, string(value))
 		if err != nil {
 			return fmt.Errorf("take the lock: %w", err)
 		}
@@ -87,7 +87,7 @@ func wasRenewed(earlier, now int64) bool { return earlier != 0 && now > earlier 
 
 // tryLockKey tries once to take the lock. It returns a zero lease ID on success, and otherwise the
 // lock's holder and lease ID.
-func tryLockKey(ctx context.Context, s *observe.Observer, c observe.Etcd, l *observe.RunLock, value string, self observe.Holder) (observe.Holder, clientv3.LeaseID, error) {
+func tryLockKey(ctx context.Context, s *observe.Observer, c observe.Etcd, l *observe.RunLock, value string) (observe.Holder, clientv3.LeaseID, error) {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
 	defer stop()
 	put := clientv3.OpPut(view.LockKey, value, clientv3.WithLease(l.Lease))
@@ -110,7 +110,7 @@ func tryLockKey(ctx context.Context, s *observe.Observer, c observe.Etcd, l *obs
 	if err := json.Unmarshal(kv.Value, &other); err != nil {
 		return observe.Holder{}, 0, fmt.Errorf("read the lock: %w", err)
 	}
-	if claimToken(other) != claimToken(self) {
+	if claimToken(other) != claimToken(l.Self) {
 		return other, clientv3.LeaseID(kv.Lease), nil
 	}
 	r, err = c.KV().Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(view.LockKey), "=", kv.ModRevision)).Then(put).Commit()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -265,13 +266,32 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 	t.Run("writes succeed again", func(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
-			commitNothing(g, time.Now().Add(15*time.Second))
+			commitNothing(g, time.Now().Add(45*time.Second))
 			_, finish := g.Hold(g.Operator(), addMember)
 			g.Refused(g.Other(), procedure.AddMember{Host: fake.Hosts[4]}, "lock")
 			require.NoError(g.T, finish())
 			require.Empty(g.T, g.Etcd().Keys)
 		})
 	})
+}
+
+// One lost request does not move the lock to the hosts, where a run that gets the key would not see it.
+func TestLockKeyIsTakenAfterALostRequest(t *testing.T) {
+	for _, call := range []string{"grant", "put"} {
+		t.Run(call, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.UpWith()
+				var wasLost atomic.Bool
+				g.World.Hazards = func(_, what string) fake.Fault {
+					return fake.Fault{Drop: what == call && !wasLost.Swap(true)}
+				}
+				_, finish := g.Hold(g.Operator(), procedure.StopCluster{})
+				require.True(g.T, wasLost.Load())
+				g.Refused(g.Other(), procedure.AddMember{Host: fake.Hosts[3]}, "lock")
+				require.NoError(g.T, finish())
+			})
+		})
+	}
 }
 
 // The lock is renewed for as long as the run takes.

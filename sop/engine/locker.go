@@ -19,22 +19,19 @@ type locker struct{ waiter }
 // take takes the run lock and makes a probe write through every voter. These are the first
 // writes of a run.
 func (lk locker) take(ctx context.Context, pl plan.Plan, v view.View) error {
-	waiting := func(why string) {
-		_ = lk.record(journal.Record{State: journal.Waiting, Detail: why})
-	}
 	hasQuorum, hasAlarm := v.Votes().HasQuorum(), len(v.Alarms()) > 0
 	if v.Linear && hasQuorum && hasAlarm { // the lock in the cluster can still be read
 		if err := checkUnlocked(ctx, lk.observer); err != nil {
 			return lockRefusal(err)
 		}
 	}
-	if err := lk.acquire(ctx, pl, v, waiting); err != nil {
+	if err := lk.acquire(ctx, pl, v); err != nil {
 		return lockRefusal(err)
 	}
 	if pl.NoCluster || !hasQuorum || hasAlarm {
 		return nil
 	}
-	if err := lk.probeVoters(ctx, v, pl.Leaving, waiting); err != nil {
+	if err := lk.probeVoters(ctx, v, pl.Leaving, lk.reportWait); err != nil {
 		releaseLock(ctx, lk.observer)
 		return err
 	}
@@ -61,15 +58,23 @@ func (lk locker) checkHeld(ctx context.Context, v view.View) error {
 }
 
 // complete takes the lock in the cluster, if an alarm or an election has prevented that so far.
+// A later run checks for the lock only there.
 func (lk locker) complete(ctx context.Context, v view.View) error {
-	return lockRefusal(acquirePendingLock(ctx, lk.observer, v, func(why string) {
-		_ = lk.record(journal.Record{State: journal.Waiting, Detail: why}) // the next record fails too
-	}))
+	l := lk.observer.Run().Lock.Load()
+	if l == nil || !l.ClusterLockPending || !grantsLeases(v) {
+		return nil
+	}
+	l.ClusterLockPending = false
+	return lockRefusal(lk.acquireKey(ctx, l))
+}
+
+func (lk locker) reportWait(why string) {
+	_ = lk.record(journal.Record{State: journal.Waiting, Detail: why}) // the next record fails too
 }
 
 // acquire takes the lock, unless the run is a part that has been handed one which serves it. A part that
 // needs the lock in other places, such as on the hosts during an outage, releases it and takes it again.
-func (lk locker) acquire(ctx context.Context, pl plan.Plan, v view.View, waiting func(string)) error {
+func (lk locker) acquire(ctx context.Context, pl plan.Plan, v view.View) error {
 	where, title := lockScopeOf(pl, v), lk.procedure.String()
 	if lk.part != nil {
 		title = lk.part.title
@@ -82,7 +87,7 @@ func (lk locker) acquire(ctx context.Context, pl plan.Plan, v view.View, waiting
 		}
 		releaseLock(ctx, lk.observer)
 	}
-	return acquireLock(ctx, lk.observer, v, title, where, waiting)
+	return lk.acquireParts(ctx, v, title, where)
 }
 
 // releaseAfterRun releases the lock, unless the next part of a Sequence needs it.

@@ -179,8 +179,7 @@ func (r *run) lockSequence(ctx context.Context) error {
 	if guard.ClusterIDAsRecorded().Holds(r.view) == nil {
 		return r.lock(ctx)
 	}
-	waiting := func(why string) { _ = r.record(journal.Record{State: journal.Waiting, Detail: why}) }
-	return lockRefusal(r.locker().acquire(ctx, r.plan, r.view, waiting))
+	return lockRefusal(r.locker().acquire(ctx, r.plan, r.view))
 }
 
 // A partRunner implements Parts.
