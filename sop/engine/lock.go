@@ -48,6 +48,8 @@ type Locked struct{ By observe.Holder }
 // Error implements error.
 func (l *Locked) Error() string { return "the lock is held by " + l.By.String() }
 
+var errNothingCommits = errors.New("the cluster commits no write")
+
 // A lockScope specifies where a lock is taken: in the cluster, on its hosts, or both. Both are
 // used, for example, when the cluster is about to be stopped.
 type lockScope struct {
@@ -107,10 +109,16 @@ func (lk locker) acquireParts(ctx context.Context, v view.View, procedure string
 		err = lk.acquireKey(ctx, l)
 	}
 	if isTransient(err) && ctx.Err() == nil {
-		err = goOnWithoutLease(ctx, s, l, v, where)
+		err = goOnWithoutLease(l, v, where)
 	}
 	if err == nil {
 		err = lockHosts(ctx, s, l, v, l.Self.Claims)
+	}
+	if err == nil && l.Lease == 0 && v.Linear && v.Votes().HasQuorum() {
+		err = checkUnlocked(ctx, s) // after the hosts, so that of two runs at least one sees the other
+		if err != nil && where.inCluster {
+			err = fmt.Errorf("%w, and %w", errNothingCommits, err)
+		}
 	}
 	if err != nil {
 		releaseLockParts(ctx, s, l)
@@ -121,7 +129,7 @@ func (lk locker) acquireParts(ctx context.Context, v view.View, procedure string
 }
 
 // acquireKey takes the lock in the cluster, and retries for as long as an election may take. A healthy cluster
-// can lose a request when its leader changes, and a lock on the hosts does not exclude a run that gets the key.
+// can lose a request when its leader changes.
 func (lk locker) acquireKey(ctx context.Context, l *observe.RunLock) error {
 	return lk.retry(ctx, func() (final bool, err error) {
 		err = acquireLockKey(ctx, lk.observer, l, lk.reportWait)
@@ -134,10 +142,7 @@ func (lk locker) acquireKey(ctx context.Context, l *observe.RunLock) error {
 
 // goOnWithoutLease moves the lock to the hosts, as during an election, after the cluster has failed to commit
 // it. That can last: members with conflicting raft logs confirm reads and commit nothing, until a restore.
-func goOnWithoutLease(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, where lockScope) error {
-	if err := checkUnlocked(ctx, s); err != nil {
-		return err
-	}
+func goOnWithoutLease(l *observe.RunLock, v view.View, where lockScope) error {
 	l.Lease = 0 // it expires, with the key if that was committed after all
 	l.ClusterLockPending = !where.onHosts
 	l.Self.Claims = where.hostsToClaim(v)
@@ -237,12 +242,16 @@ func lockRefusal(err error) error {
 	var held *Locked
 	switch {
 	case errors.As(err, &held):
+		hint := advice.Say("wait until the other run has finished, then run the same command again")
+		if errors.Is(err, errNothingCommits) {
+			hint = hint.Add("; the key of a killed run cannot expire in such a cluster, so stop etcd on its members before a restore")
+		}
 		return &plan.Refusal{
 			Safeguard: safeguard.Lock,
 			Found:     err.Error(),
 			Needed:    "one etcdrill run at a time",
 			Show:      advice.Shell("etcdctl get " + view.LockKey),
-			Hint:      advice.Say("wait until the other run has finished, then run the same command again"),
+			Hint:      hint,
 		}
 	case errors.Is(err, errLockWithoutLease):
 		return &plan.Refusal{

@@ -123,19 +123,48 @@ func unlockStaleHosts(ctx context.Context, s *observe.Observer, v view.View, for
 	}
 }
 
-// unlockAfterForeignRepair releases the host locks of a repair that this run has finished for another admin host.
-// They would refuse the next repair. Only a run without a quorum takes them, and this one holds the cluster's lock.
-func (lk locker) unlockAfterForeignRepair(ctx context.Context, pl plan.Plan, v view.View) {
+// checkHostsUnlocked refuses a run that has only the key, if v shows that another run has locked a host. That run
+// could not get the key when it began, and the cluster has recovered since.
+func (lk locker) checkHostsUnlocked(pl plan.Plan, v view.View) error {
 	l := lk.observer.Run().Lock.Load()
-	liftsFence := func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart }
-	if l == nil || len(l.LockedHosts) > 0 || !slices.ContainsFunc(pl.Steps(), liftsFence) {
+	if !l.IsOnlyInCluster() || finishesRepair(pl) {
+		return nil
+	}
+	var locked []string
+	var holder string
+	for _, h := range v.Hosts {
+		if c := claimIn(h.Facts); c.Token != "" && c.Token != claimToken(l.Self) {
+			locked, holder = append(locked, h.Name), c.Owner
+		}
+	}
+	if len(locked) == 0 {
+		return nil
+	}
+	return lockRefusal(fmt.Errorf("%s: %w: %s", strings.Join(locked, ", "), host.ErrClaimed, holder))
+}
+
+// claimIn returns the lock of a host. Its token is empty if the host has none.
+func claimIn(facts host.Facts) host.Claim {
+	token, owner, _ := strings.Cut(string(facts.Files[host.LockPath].Content), "\n")
+	return host.Claim{Token: token, Owner: strings.TrimSpace(owner)}
+}
+
+// finishesRepair reports whether a plan lifts a fence. Any admin host may do that, because PostgreSQL waits for it.
+func finishesRepair(pl plan.Plan) bool {
+	return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart })
+}
+
+// unlockAfterForeignRepair releases the host locks of a repair that this run has finished for another admin host.
+// They would refuse the next run. Only a run without a quorum takes them, and this one holds the cluster's lock.
+func (lk locker) unlockAfterForeignRepair(ctx context.Context, pl plan.Plan, v view.View) {
+	if !lk.observer.Run().Lock.Load().IsOnlyInCluster() || !finishesRepair(pl) {
 		return
 	}
 	release := func(name string) error {
 		ctx, stop := context.WithTimeout(ctx, lk.observer.Deadlines[plan.Looking])
 		defer stop()
 		facts, err := lk.observer.QueryHost(ctx, v, name, host.Question{Files: []string{host.LockPath}})
-		token, _, _ := strings.Cut(string(facts.Files[host.LockPath].Content), "\n")
+		token := claimIn(facts).Token
 		if err != nil || token == "" {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -254,6 +255,7 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 			commitNothing(g, time.Now().Add(time.Hour))
 			r := g.Refused(g.Other(), procedure.StopCluster{}, "lock")
 			require.Contains(g.T, r.Found, addMember.String())
+			require.Contains(g.T, r.Hint.String(), "cannot expire")
 		})
 	})
 	t.Run("a change of members", func(t *testing.T) {
@@ -261,6 +263,18 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 			g.UpWith()
 			commitNothing(g, time.Now().Add(time.Hour))
 			require.False(g.T, g.Refused(g.Operator(), addMember, "probe-write").Changed)
+		})
+	})
+	t.Run("a stop of all members, and writes succeed again", func(t *testing.T) {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			commitNothing(g, time.Now().Add(time.Hour))
+			_, finish := g.Hold(g.Operator(), procedure.StopCluster{})
+			commitNothing(g, time.Now())
+			r := g.Refused(g.Other(), addMember, "lock")
+			require.False(g.T, r.Changed)
+			require.Contains(g.T, r.Found, procedure.StopCluster{}.String())
+			require.NoError(g.T, finish())
 		})
 	})
 	t.Run("writes succeed again", func(t *testing.T) {
@@ -292,6 +306,23 @@ func TestLockKeyIsTakenAfterALostRequest(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A run that began without a quorum has locked only the hosts. It still excludes others when the quorum is back.
+func TestHostLocksExcludeARunThatGetsTheKey(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		repair, addMember := procedure.StartMember{Hosts: fake.Hosts[1:3]}, procedure.AddMember{Host: fake.Hosts[3]}
+		g.StopEtcd(repair.Hosts...)
+		_, finish := g.Hold(g.Operator(), repair)
+		for _, name := range repair.Hosts {
+			g.OnHost(name, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
+		}
+		g.Settle()
+		require.Contains(g.T, g.Refused(g.Other(), addMember, "lock").Found, repair.String())
+		require.NoError(g.T, finish())
+		g.MustAs(g.Other(), addMember)
+	})
 }
 
 // The lock is renewed for as long as the run takes.

@@ -20,11 +20,6 @@ type locker struct{ waiter }
 // writes of a run.
 func (lk locker) take(ctx context.Context, pl plan.Plan, v view.View) error {
 	hasQuorum, hasAlarm := v.Votes().HasQuorum(), len(v.Alarms()) > 0
-	if v.Linear && hasQuorum && hasAlarm { // the lock in the cluster can still be read
-		if err := checkUnlocked(ctx, lk.observer); err != nil {
-			return lockRefusal(err)
-		}
-	}
 	if err := lk.acquire(ctx, pl, v); err != nil {
 		return lockRefusal(err)
 	}
@@ -58,7 +53,7 @@ func (lk locker) checkHeld(ctx context.Context, v view.View) error {
 }
 
 // complete takes the lock in the cluster, if an alarm or an election has prevented that so far.
-// A later run checks for the lock only there.
+// status looks for a run only there.
 func (lk locker) complete(ctx context.Context, v view.View) error {
 	l := lk.observer.Run().Lock.Load()
 	if l == nil || !l.ClusterLockPending || !grantsLeases(v) {
@@ -80,9 +75,8 @@ func (lk locker) acquire(ctx context.Context, pl plan.Plan, v view.View) error {
 		title = lk.part.title
 	}
 	if held := lk.observer.Run().Lock.Load(); held != nil {
-		isOnlyInCluster := held.Lease != 0 && len(held.LockedHosts) == 0
 		mustBeTakenAgain := lk.part.isCleanUp && lk.observer.CheckLock(ctx) != nil
-		if isOnlyInCluster && !where.onHosts && !mustBeTakenAgain {
+		if held.IsOnlyInCluster() && !where.onHosts && !mustBeTakenAgain {
 			return held.KnownLoss()
 		}
 		releaseLock(ctx, lk.observer)

@@ -231,6 +231,9 @@ func (r *run) replan(ctx context.Context) error {
 	if err := r.makePlan(); err != nil {
 		return err
 	}
+	if err := r.locker().checkHostsUnlocked(r.plan, r.view); err != nil {
+		return err
+	}
 	if err := cmp.Or(r.checkConfirmed(confirmed), r.checkAnswered(answered), r.checkReviewed()); err != nil {
 		r.result.Plan, r.result.View = r.plan, r.view // the caller prints the new plan
 		return err

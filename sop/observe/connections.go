@@ -159,8 +159,15 @@ func (s *Connections) VoterFor(ctx context.Context, v view.View, not uint64) (Et
 	if len(others) == 0 {
 		return nil, errors.New("no voter answers")
 	}
-	// A voter in an earlier term may never catch up, and then answers no linearizable request.
-	latest := slices.MaxFunc(others, func(a, b view.Member) int { return cmp.Compare(v.LookOf(a.ID).Term, v.LookOf(b.ID).Term) })
+	// A voter in an earlier term may never catch up, and then answers no linearizable request. One without a
+	// leader may be isolated, and then has the highest term if pre-vote is off.
+	termOfLeader := func(m view.Member) uint64 {
+		if look := v.LookOf(m.ID); look.Leader != 0 {
+			return look.Term
+		}
+		return 0
+	}
+	latest := slices.MaxFunc(others, func(a, b view.Member) int { return cmp.Compare(termOfLeader(a), termOfLeader(b)) })
 	return s.MemberConn(ctx, v.LookOf(latest.ID).Endpoint)
 }
 

@@ -34,6 +34,9 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 		}
 		return q, programs
 	}
+	if scope.AllHosts && s.run.Lock.Load().IsOnlyInCluster() {
+		q.Files = append(q.Files, host.LockPath) // another run may have locked the hosts instead
+	}
 	s.addUpgradeQueries(&q, v, scope, known)
 	mayDifferFromPackage := s.run.TargetVersion != "" || v.Wanted.BinaryFrom != "" || scope.ProbesLinks
 	q.EtcdPackage = scope.AllHosts && mayDifferFromPackage

@@ -53,6 +53,9 @@ type RunLock struct {
 	lost error
 }
 
+// IsOnlyInCluster reports whether the run has the lock's key, and has locked no host. l may be nil.
+func (l *RunLock) IsOnlyInCluster() bool { return l != nil && l.Lease != 0 && len(l.LockedHosts) == 0 }
+
 // ErrLockLost means that the run no longer holds its lock.
 var ErrLockLost = errors.New("the lock was lost")
 

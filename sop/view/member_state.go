@@ -72,7 +72,11 @@ func MemberStateOn(v View, name string) MemberState {
 			s.Crash = Crash{Kind: CrashDamaged, Line: c.WALDamage}
 		} else if !s.Crash.showsLostData() && !v.Linear && beganAgain(s.Member, c) {
 			// Whatever else makes it exit, it must not count as a voter that still has its data.
-			s.Crash = Crash{Kind: CrashLostLog, Line: "the member has served before, but its WAL is new and empty"}
+			line := "the member has served before, but its WAL is new and empty"
+			if s.Crash.Line != "" {
+				line += "; it exits with: " + s.Crash.Line
+			}
+			s.Crash = Crash{Kind: CrashLostLog, Line: line}
 		}
 	}
 	return s

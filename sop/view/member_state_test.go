@@ -3,6 +3,8 @@ package view_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
@@ -161,4 +163,11 @@ func TestConfigProblem(t *testing.T) {
 	row("only root can read it", Voters(3).Edit(Unreadable(C, config.ConfPath)), "")
 	row("it cannot be parsed", Voters(3).With(brokenConfig).With(found(false)), "not valid YAML")
 	row("a script may use another", Voters(3).With(brokenConfig).With(found(true)), "")
+}
+
+func TestWipedMemberKeepsTheReasonForItsExit(t *testing.T) {
+	const exit = "panic: need non-empty snapshot"
+	unused := func(c *copies.Copy) { c.Empty, c.UnusedLog = true, true }
+	v := New().Stop(B).Crash(exit, C).Surveyed(unused, C).View()
+	require.Contains(t, view.MemberStateOn(v, C).Crash.Line, exit)
 }
