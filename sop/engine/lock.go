@@ -268,7 +268,7 @@ func lockRefusal(err error) error {
 			Found:     err.Error(),
 			Needed:    "one etcdrill run at a time",
 			Show:      advice.RunOnHost(view.AnyHost, "cat "+host.LockPath),
-			Hint: advice.Say("wait until the other run has finished; if you are sure that it has ended, run %s",
+			Hint: advice.Say("wait until the other run has finished; if you are sure that it has ended, run %s on each locked host",
 				advice.RunOnHost(view.AnyHost, "rm "+host.LockPath)),
 		}
 	case plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
