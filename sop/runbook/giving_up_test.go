@@ -92,6 +92,23 @@ func TestFinallyWithoutAReadableRecord(t *testing.T) {
 	}
 }
 
+// Another admin host has no record, and a command line without the switch lists no step of Finally.
+func TestFinallyUnderASwitchIsNotSkipped(t *testing.T) {
+	onSite(t, func(s *site) {
+		list := func(r *runbook.Runbook) {
+			silences := r.Switch("silence", "")
+			copyAndSwitch(r)
+			if silences {
+				r.Finally(func() { r.Local("unsilence", s.function("unsilence")) })
+			}
+		}
+		other := s.otherAdmin()
+		s.killAt(call{list: list, switches: []string{"silence"}}, "switch", "began")
+		s.Settle()
+		s.mustRefuse(call{list: list, resume: "abandon", admin: other()}, safeguard.RunbookRecord, "book -silence=true -resume=abandon")
+	})
+}
+
 func TestFinallyThatCannotBeTakenIsForgottenOnRequest(t *testing.T) {
 	onSite(t, func(s *site) {
 		s.killInBlock()

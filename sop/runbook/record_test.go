@@ -146,6 +146,39 @@ func TestRunThatEndsDuringTheQuestionIsNotRepeated(t *testing.T) {
 	})
 }
 
+// The other run fails, so it leaves the key that names the unfinished run. Only the record shows its steps.
+func TestRunThatFailsDuringTheQuestionIsNotRepeated(t *testing.T) {
+	onSite(t, func(s *site) {
+		list := func(r *runbook.Runbook) {
+			s.twoFunctions(r)
+			r.Local("third", s.function("third"))
+			r.DeletePrefix("/old/")
+		}
+		s.killAt(call{list: list}, "second", "began")
+		s.failing["third"] = true
+		op, p := s.prepare(call{list: list})
+		op.Runner.Agree = func(plan.Consent) error {
+			s.mustFail(call{list: list})
+			return nil
+		}
+		_, err := op.Do(p)
+		require.ErrorIs(t, err, engine.ErrPlanChanged)
+		require.Equal(t, []string{"first", "second", "third"}, s.log)
+	})
+}
+
+func TestFailedOnceIsNotRepeatedAfterItsMemberHasRun(t *testing.T) {
+	onSite(t, func(s *site) {
+		convert := call{list: func(r *runbook.Runbook) {
+			r.WhileStopped(b, func() { r.Command("convert", b, "convert").Once() })
+		}}
+		s.failing["convert "+b] = true
+		s.mustFail(convert)
+		require.Empty(t, s.stopped())
+		s.mustRefuse(convert, safeguard.RunbookRecord, "must not run twice")
+	})
+}
+
 func TestOnce(t *testing.T) {
 	for resume, want := range map[string][]string{"repeat-step": {"bill", "after"}, "skip-step": {"after"}} {
 		onSite(t, func(s *site) {

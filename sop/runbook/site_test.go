@@ -92,18 +92,23 @@ func (s *site) takeLog() []string {
 
 // A call is one command line of a runbook.
 type call struct {
-	list   func(*runbook.Runbook)
-	args   []string
-	resume string
-	waive  []string
-	admin  *fake.Operator // nil for the usual admin host
+	list     func(*runbook.Runbook)
+	args     []string
+	switches []string // those that are given
+	resume   string
+	waive    []string
+	admin    *fake.Operator // nil for the usual admin host
 }
 
 func (s *site) prepare(cl call) (*fake.Operator, plan.Procedure) {
 	s.T.Helper()
 	target := runbook.New("book", "is a test", cl.list)
 	title := strings.Join(append([]string{"book"}, cl.args...), " ")
-	built, err := target.Build(sop.TargetCall{Title: title, Args: cl.args, Resume: cl.resume, Began: time.Now()})
+	options := map[string]string{}
+	for _, name := range cl.switches {
+		title, options[name] = title+" -"+name, "true"
+	}
+	built, err := target.Build(sop.TargetCall{Title: title, Args: cl.args, Options: options, Resume: cl.resume, Began: time.Now()})
 	require.NoError(s.T, err)
 	op := cl.admin
 	if op == nil {

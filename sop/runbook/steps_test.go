@@ -219,6 +219,19 @@ func TestStepsDuringAPlannedOutage(t *testing.T) {
 	})
 }
 
+func TestRebootDuringAPlannedOutage(t *testing.T) {
+	onSite(t, func(s *site) {
+		o := s.run(call{list: func(r *runbook.Runbook) {
+			r.Run("stopCluster")
+			r.Reboot(a)
+			r.Run("startCluster")
+		}})
+		require.NoError(t, o.err, o.op.Transcript())
+		require.Equal(t, []string{"reboot " + a}, s.log)
+		require.Empty(t, s.stopped())
+	})
+}
+
 func TestRefusedProcedureLeavesNoRecord(t *testing.T) {
 	onSite(t, func(s *site) {
 		file := filepath.Join(s.Dir, "taken.db")
@@ -335,6 +348,8 @@ func TestMistakesComeBeforeTheFirstChange(t *testing.T) {
 		"WhileStopped cannot be inside":    func(r *runbook.Runbook) { r.WhileStopped(a, func() { r.WhileStopped(b, nil) }) },
 		"cannot be rebooted while":         func(r *runbook.Runbook) { r.WhileStopped(a, func() { r.Reboot(b) }) },
 		"Once is for":                      func(r *runbook.Runbook) { r.Put("/a", "").Once() },
+		"that is not in Finally":           func(r *runbook.Runbook) { r.Finally(func() { r.Command("undo", a, "undo").Once() }) },
+		`the key "" is empty`:              func(r *runbook.Runbook) { r.Delete("") },
 		"has no function Holds":            func(r *runbook.Runbook) { r.Require(runbook.Check{Name: "empty"}) },
 		"panicked: runtime error: index":   func(r *runbook.Runbook) { r.Reboot(r.Members()[5]) },
 		"write user:group":                 func(r *runbook.Runbook) { r.WriteFile(a, "/etc/motd", "", "root", 0o644) },
