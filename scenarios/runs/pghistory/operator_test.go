@@ -42,15 +42,15 @@ type outcome struct {
 
 // etcdrill runs the binary. An exit status other than 0 is not an error.
 func (o *operator) etcdrill(ctx context.Context, args ...string) (outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	ofCommand, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	cmd := o.command(ctx, args...)
+	cmd := o.command(ofCommand, args...)
 	cmd.Stdout = io.MultiWriter(&stdout, o.site.log.Writer())
 	cmd.Stderr = io.MultiWriter(&stderr, o.site.log.Writer())
-	err := o.runUntilKillPoint(ctx, cmd)
-	if ctx.Err() != nil {
-		return outcome{}, fmt.Errorf("etcdrill %s has not ended: %w", args[0], ctx.Err())
+	err := o.runUntilKillPoint(ofCommand, cmd)
+	if ofCommand.Err() != nil {
+		return outcome{}, fmt.Errorf("etcdrill %s has not ended: %w", args[0], ofCommand.Err())
 	}
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
 		return outcome{}, err
