@@ -149,9 +149,11 @@ func claimIn(facts host.Facts) host.Claim {
 	return host.Claim{Token: token, Owner: strings.TrimSpace(owner)}
 }
 
-// finishesRepair reports whether a plan lifts a fence. Any admin host may do that, because PostgreSQL waits for it.
+// finishesRepair reports whether a plan lifts a fence or a pause. Any admin host may do that, because PostgreSQL waits for it.
 func finishesRepair(pl plan.Plan) bool {
-	return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart })
+	return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool {
+		return s.ID == plan.StepRecordPatroniStart || s.ID == plan.StepResumePatroni
+	})
 }
 
 // unlockAfterForeignRepair releases the host locks of a repair that this run has finished for another admin host.
