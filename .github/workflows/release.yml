@@ -16,7 +16,7 @@ jobs:
           fetch-depth: 0 # GoReleaser needs the tags
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
           check-latest: true
       - name: Check
         run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run full

@@ -28,7 +28,7 @@ func TestVersionNamesTheCommitOfAClone(t *testing.T) {
 	git("commit", "-m", "first")
 	commit := git("rev-parse", "HEAD")[:12]
 	require.Equal(t, "-"+commit, commitOfClone(t.Context()))
-	write("module " + modulePath + "\n\ngo 1.26\n")
+	write("module " + modulePath + "\n\ngo 1.27\n")
 	require.Equal(t, "-"+commit+"+dirty", commitOfClone(t.Context()))
 	write("module example.org/ops\n")
 	require.Empty(t, commitOfClone(t.Context()), "the commit of a project that imports the targets")

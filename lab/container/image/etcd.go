@@ -70,7 +70,7 @@ func module(version string) (mod, sum []byte, err error) {
 		return nil, nil, fmt.Errorf("%w: %s; labs run releases from 3.5.0 on, written like 3.5.21", ErrVersion, version)
 	}
 	if !slices.Contains(Versions(), version) {
-		mod = []byte("module etcd\n\ngo 1.26.0\n")
+		mod = []byte("module etcd\n\ngo 1.27.0\n")
 		for _, pkg := range slices.Sorted(maps.Values(programs())) {
 			mod = fmt.Appendf(mod, "\ntool %s\nrequire %s v%s\n", pkg, pkg, version)
 		}
