@@ -24,8 +24,8 @@ import (
 // inventoryInit prints an inventory for the cluster of a host.
 func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 	user, name := "", c.Args[0]
-	if at := strings.LastIndex(name, "@"); at >= 0 {
-		user, name = name[:at], name[at+1:]
+	if before, after, hasUser := strings.CutLast(name, "@"); hasUser {
+		user, name = before, after
 	}
 	inv, err := inventoryOfOne(name, user)
 	if err != nil {

@@ -339,33 +339,31 @@ func (l *Lab) start(ctx context.Context, x MachineInfo, user, host keyPair, labe
 	}
 	_, err := testcontainers.GenericContainer(ctx, testcontainers.GenericContainerRequest{
 		Started: true, Logger: silent{},
-		ContainerRequest: testcontainers.ContainerRequest{
-			Image: x.Image, Name: x.Container, Labels: labels, Networks: []string{l.info.Network}, LifecycleHooks: l.engine.furnished("/etc", files...),
-			// systemd needs these in an unprivileged container.
-			Tmpfs:          map[string]string{"/run": "exec", "/run/lock": ""},
-			ConfigModifier: func(c *container.Config) { c.Hostname = hostname(l.info.Subnet, addr) },
-			HostConfigModifier: func(h *container.HostConfig) {
-				h.NetworkMode = container.NetworkMode(l.info.Network)
-				// Root needs SYS_PTRACE to read /proc/PID/environ, and SYS_NICE for renice and ionice.
-				h.CapAdd = []string{"SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE", "SYS_NICE"}
-				// Docker grants these by default, and Podman does not. sshd and vip-manager need them.
-				h.CapAdd = append(h.CapAdd, "AUDIT_WRITE", "NET_RAW")
-				h.SecurityOpt = []string{"seccomp=unconfined", "apparmor=unconfined"}
-				// A reboot from inside exits the container, which must then restart. A
-				// container stopped from outside must stay off.
-				h.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyUnlessStopped}
-				if x.Disk == 0 {
-					// The volume is removed with its container, and is directly on the disk.
-					// The container's own files may be served by a process that handles one
-					// request at a time. Every fsync of etcd's WAL would then block everything
-					// else on the machine.
-					h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeVolume, Target: "/data", VolumeOptions: &mount.VolumeOptions{Labels: labels}})
-				}
-				l.engine.groups(h)
-			},
-			EndpointSettingsModifier: func(m map[string]*network.EndpointSettings) {
-				m[l.info.Network] = endpoint(addr)
-			},
+		Image: x.Image, Name: x.Container, Labels: labels, Networks: []string{l.info.Network}, LifecycleHooks: l.engine.furnished("/etc", files...),
+		// systemd needs these in an unprivileged container.
+		Tmpfs:          map[string]string{"/run": "exec", "/run/lock": ""},
+		ConfigModifier: func(c *container.Config) { c.Hostname = hostname(l.info.Subnet, addr) },
+		HostConfigModifier: func(h *container.HostConfig) {
+			h.NetworkMode = container.NetworkMode(l.info.Network)
+			// Root needs SYS_PTRACE to read /proc/PID/environ, and SYS_NICE for renice and ionice.
+			h.CapAdd = []string{"SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE", "SYS_NICE"}
+			// Docker grants these by default, and Podman does not. sshd and vip-manager need them.
+			h.CapAdd = append(h.CapAdd, "AUDIT_WRITE", "NET_RAW")
+			h.SecurityOpt = []string{"seccomp=unconfined", "apparmor=unconfined"}
+			// A reboot from inside exits the container, which must then restart. A
+			// container stopped from outside must stay off.
+			h.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyUnlessStopped}
+			if x.Disk == 0 {
+				// The volume is removed with its container, and is directly on the disk.
+				// The container's own files may be served by a process that handles one
+				// request at a time. Every fsync of etcd's WAL would then block everything
+				// else on the machine.
+				h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeVolume, Target: "/data", VolumeOptions: &mount.VolumeOptions{Labels: labels}})
+			}
+			l.engine.groups(h)
+		},
+		EndpointSettingsModifier: func(m map[string]*network.EndpointSettings) {
+			m[l.info.Network] = endpoint(addr)
 		},
 	})
 	return err
@@ -409,15 +407,13 @@ func (l *Lab) openGate(ctx context.Context, user, host keyPair, labels map[strin
 	const port = "22/tcp"
 	c, err := testcontainers.GenericContainer(ctx, testcontainers.GenericContainerRequest{
 		Started: true, Logger: silent{},
-		ContainerRequest: testcontainers.ContainerRequest{
-			Image: l.info.Machines[0].Image, Name: "etcdrill-gate-" + l.info.Subnet.Addr().String(), Labels: labels,
-			ExposedPorts: []string{port},
-			Entrypoint:   []string{"/bin/sh", "-c", "mkdir -p /run/sshd && exec /usr/sbin/sshd -D -e"},
-			Networks:     []string{l.engine.defaultNetwork, l.info.Network},
-			LifecycleHooks: l.engine.furnished("/etc/ssh",
-				entry{"ssh_host_ed25519_key", 0o600, host.private},
-				entry{"etcdrill.pub", 0o644, []byte(user.public + "\n")}),
-		},
+		Image: l.info.Machines[0].Image, Name: "etcdrill-gate-" + l.info.Subnet.Addr().String(), Labels: labels,
+		ExposedPorts: []string{port},
+		Entrypoint:   []string{"/bin/sh", "-c", "mkdir -p /run/sshd && exec /usr/sbin/sshd -D -e"},
+		Networks:     []string{l.engine.defaultNetwork, l.info.Network},
+		LifecycleHooks: l.engine.furnished("/etc/ssh",
+			entry{"ssh_host_ed25519_key", 0o600, host.private},
+			entry{"etcdrill.pub", 0o644, []byte(user.public + "\n")}),
 	})
 	if err != nil {
 		return "", err

@@ -198,8 +198,7 @@ func toWire(err error) *wireError {
 			w.Kind = kind
 		}
 	}
-	var failure *host.Failure
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*host.Failure](err); ok {
 		w.Failure = &host.Failure{Host: failure.Host, Act: failure.Act, Output: failure.Output}
 		err = failure.Err
 	}

@@ -26,7 +26,7 @@ func openNetwork() (network, error) {
 
 // linkAt returns a reference to the link with an interface index.
 func linkAt(index int) netlink.Link {
-	return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
+	return &netlink.Device{Index: index}
 }
 
 // newLink returns the attributes of a link that is up from the start.

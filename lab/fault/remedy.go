@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -295,8 +296,8 @@ func Open(entries []Entry) []Entry {
 		healed[e.ID] = healed[e.ID] || e.Healed
 	}
 	var open []Entry
-	for i := len(entries) - 1; i >= 0; i-- {
-		if e := entries[i]; !e.Healed && !healed[e.ID] {
+	for _, e := range slices.Backward(entries) {
+		if !e.Healed && !healed[e.ID] {
 			open = append(open, e)
 		}
 	}

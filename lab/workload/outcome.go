@@ -43,8 +43,7 @@ func judge(err error) verdict {
 	case "raft proposal dropped": // raft.ErrProposalDropped, which etcd returns as text
 		return verdict{Fail, true}
 	}
-	var answer rpctypes.EtcdError
-	if errors.As(err, &answer) {
+	if _, ok := errors.AsType[rpctypes.EtcdError](err); ok {
 		return verdict{Unknown, true}
 	}
 	if s, ok := status.FromError(err); ok && s.Code() == codes.Unavailable &&

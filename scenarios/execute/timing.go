@@ -37,7 +37,7 @@ func stepsOf(records []journal.Record, ended time.Time) []stepWindow {
 		if !ok {
 			i = len(steps)
 			at[r.Step] = i
-			steps = append(steps, stepWindow{id: r.StepID, title: r.Title, host: r.Host, Window: result.Window{From: last}})
+			steps = append(steps, stepWindow{id: r.StepID, title: r.Title, host: r.Host, From: last})
 		}
 		s := &steps[i]
 		s.state, s.To = r.State, r.Time

@@ -16,7 +16,7 @@ import (
 
 // checkLoad checks the clients' history against the members' data. Without a history, it only compares the members.
 func (ev *Evidence) checkLoad(ctx context.Context) error {
-	history := cmp.Or(ev.History, &workload.History{Header: workload.Header{Prefix: LoadPrefix, Base: time.Now()}, Complete: true})
+	history := cmp.Or(ev.History, &workload.History{Prefix: LoadPrefix, Base: time.Now(), Complete: true})
 	asked := time.Now()
 	collected, err := ev.collect(ctx, history)
 	ev.Summary.Time.Etcd += result.Seconds(time.Since(asked)) // for a long event log, a compaction and hashes

@@ -76,7 +76,7 @@ func LongestGap(s *Summary, h *workload.History) time.Duration {
 
 func reportedFaults(faults []check.Fault) (all []report.Fault) {
 	for _, f := range faults {
-		all = append(all, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
+		all = append(all, report.Fault{From: f.Injected, To: f.Healed, Name: f.Name, Hosts: f.Hosts})
 	}
 	return all
 }

@@ -198,8 +198,8 @@ func (k faultKind) parseMoment(step string, procedure Procedure) (moment.At, err
 	case isScript || !strings.Contains(step, "."):
 		return at, procedure.checkStepName(step)
 	}
-	dot := strings.LastIndex(step, ".")
-	at = moment.At{Step: step[:dot], State: journal.State(step[dot+1:])}
+	name, state, _ := strings.CutLast(step, ".")
+	at = moment.At{Step: name, State: journal.State(state)}
 	if err := procedure.checkStepName(at.Step); err != nil {
 		return at, err
 	}

@@ -27,8 +27,8 @@ func splitEndpoint(s string) endpoint {
 		e.scheme, s = strings.ToLower(scheme), rest
 	}
 	e.host = s
-	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") {
-		e.host, e.port = s[:i], s[i+1:]
+	if host, port, hasColon := strings.CutLast(s, ":"); hasColon && !strings.HasSuffix(s, "]") {
+		e.host, e.port = host, port
 	}
 	e.host = strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(e.host, "["), "]"))
 	if ip, err := netip.ParseAddr(e.host); err == nil {
@@ -99,11 +99,10 @@ func checkEndpoint(s string) error {
 		}
 		rest = r
 	}
-	i := strings.LastIndexByte(rest, ':')
-	if i < 0 {
+	host, port, hasPort := strings.CutLast(rest, ":")
+	if !hasPort {
 		return fmt.Errorf("endpoint %q has no port", s)
 	}
-	host, port := rest[:i], rest[i+1:]
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || strconv.FormatUint(n, 10) != port {
 		return fmt.Errorf("endpoint %q has no valid port", s)
 	}

@@ -80,8 +80,7 @@ func (r recorder) recordWait(s numberedStep, why string) error {
 // after a change, because such a refusal did not leave everything as it was.
 func (r recorder) recordFailure(err error) error {
 	rec := journal.Record{State: journal.Failed}
-	var ref *plan.Refusal
-	if errors.As(err, &ref) {
+	if ref, ok := errors.AsType[*plan.Refusal](err); ok {
 		ref.Changed = r.changed.Load()
 		rec.State, rec.Safeguard = journal.Refused, ref.Safeguard
 	}

@@ -186,8 +186,7 @@ func describeError(s Safeguard, why error) *Refusal {
 
 // RefusalReason is the text of an error without the name of its safeguard.
 func RefusalReason(err error) string {
-	var r *Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r.Found
 	}
 	return err.Error()

@@ -50,7 +50,7 @@ func configFoundOn(v view.View, name string) MemberConfig {
 			values[key] = l.CA
 		}
 	}
-	return MemberConfig{Host: name, Config: settings.Config{Values: values}}
+	return MemberConfig{Host: name, Values: values}
 }
 
 // InheritedSettings are those of some former members, overridden by what the inventory sets.

@@ -165,10 +165,8 @@ func HostOfURL(url string) string {
 			return inner
 		}
 	}
-	if i := strings.LastIndex(rest, ":"); i >= 0 {
-		return rest[:i]
-	}
-	return rest
+	host, _, _ := strings.CutLast(rest, ":")
+	return host
 }
 
 // IsHostName reports whether host is a name rather than an IP address.

@@ -229,8 +229,7 @@ func outcome(err error) workload.Outcome {
 	if errors.Is(err, errNotSent) || pgconn.SafeToRetry(err) {
 		return workload.Fail
 	}
-	var said *pgconn.PgError
-	if errors.As(err, &said) {
+	if said, ok := errors.AsType[*pgconn.PgError](err); ok {
 		switch said.Code[:min(len(said.Code), 2)] {
 		case "22", "23", "25", "28", "42", "53": // data, constraint, transaction state (read-only), authorization, syntax, resources
 			return workload.Fail

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -74,7 +75,7 @@ func Mount(dir string) (*Disk, error) {
 		// The descriptor gives access to the directory under the mount.
 		Path: fmt.Sprintf("/proc/self/fd/%d", below.Fd()), Dev: uint64(st.Dev),
 	}
-	root := &node{LoopbackNode: fs.LoopbackNode{RootData: data}, disk: d}
+	root := &node{RootData: data, disk: d}
 	data.RootNode = root
 	none := time.Duration(0) // no caching: Forget may undo changes
 	d.server, err = fs.Mount(dir, root, &fs.Options{
@@ -196,8 +197,7 @@ func (d *Disk) Forget() (int, error) {
 	lost := 0
 	var errs []error
 	for id, u := range d.dirty {
-		for i := len(u.steps) - 1; i >= 0; i-- {
-			s := u.steps[i]
+		for _, s := range slices.Backward(u.steps) {
 			if _, err := u.file.WriteAt(s.was, s.at); err != nil {
 				errs = append(errs, err)
 			}

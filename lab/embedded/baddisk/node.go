@@ -20,7 +20,7 @@ type node struct {
 
 // WrapChild makes each directory entry a node of the same disk.
 func (n *node) WrapChild(context.Context, fs.InodeEmbedder) fs.InodeEmbedder {
-	return &node{LoopbackNode: fs.LoopbackNode{RootData: n.RootData}, disk: n.disk}
+	return &node{RootData: n.RootData, disk: n.disk}
 }
 
 // at returns the path of the underlying file.

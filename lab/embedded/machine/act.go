@@ -87,8 +87,7 @@ func (m *Machine) failure(a host.Act, err error) error {
 		return nil
 	}
 	f := &host.Failure{Host: m.name, Act: a.String()}
-	var words said
-	if errors.As(err, &words) {
+	if words, ok := errors.AsType[said](err); ok {
 		f.Output = string(words)
 	} else {
 		f.Err = m.inside(err)
@@ -98,12 +97,10 @@ func (m *Machine) failure(a host.Act, err error) error {
 
 // inside removes the machine's root directory from the paths in err.
 func (m *Machine) inside(err error) error {
-	var p *fs.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: p.Op, Path: m.guest(p.Path), Err: p.Err}
 	}
-	var l *os.LinkError
-	if errors.As(err, &l) {
+	if l, ok := errors.AsType[*os.LinkError](err); ok {
 		return &os.LinkError{Op: l.Op, Old: m.guest(l.Old), New: m.guest(l.New), Err: l.Err}
 	}
 	return err

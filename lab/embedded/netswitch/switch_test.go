@@ -175,8 +175,7 @@ func TestSwitchPassesSuperframesWholeAndCountsSegments(t *testing.T) {
 
 		b.rule("a", "b", Rule{Delay: time.Nanosecond})
 		b.send("a", spec.frame())
-		time.Sleep(time.Nanosecond) // fake time
-		synctest.Wait()
+		synctest.Sleep(time.Nanosecond)
 		require.Len(t, b.wires["b"].take(), 10)
 		require.EqualValues(t, 20, b.sw.Counters()[Link{"a", "b"}].Frames)
 	})
@@ -323,8 +322,7 @@ func TestSwitchDelaysToTheNanosecond(t *testing.T) {
 			b.send("a", tcp("a", "b", 2380, "x"), arpFrame(macOf("a"), ipOf("b")))
 			time.Sleep(3 * time.Millisecond)
 		}
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		var waits []time.Duration
 		for _, d := range b.wires["b"].take() {
 			if h, _ := parse(d.frame[offloadLen:]); h.tcp {
@@ -370,16 +368,14 @@ func TestSwitchSetRuleIsAtOnce(t *testing.T) {
 		b.rule("a", "b", Rule{Delay: time.Minute})
 		b.send("a", tcp("a", "b", 2380, "3"))
 		b.rule("a", "b", Rule{Cut: true})
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		require.Empty(t, b.came())
 		require.EqualValues(t, 1, b.sw.Counters()[Link{"a", "b"}].Cut)
 
 		b.rule("a", "b", Rule{Delay: time.Minute})
 		b.send("a", tcp("a", "b", 2380, "4"))
 		b.rule("a", "b", Rule{Delay: time.Second}) // the timer must fire earlier
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Equal(t, traffic{"b": {"4"}}, b.came())
 	})
 }
@@ -420,8 +416,7 @@ func TestSwitchRemovePortDropsWhatIsHeld(t *testing.T) {
 		require.True(t, old.isClosed())
 		require.Error(t, b.sw.RemovePort("b"))
 		b.plug("b", macOf("b"), ipOf("b"))
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		require.Empty(t, b.came())
 		require.Empty(t, old.take())
 		require.EqualValues(t, 1, b.sw.Counters()[Link{"a", "b"}].Refused)

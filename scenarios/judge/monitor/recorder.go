@@ -173,7 +173,7 @@ func (m *Recorder) note(p probe, now time.Time) {
 // busy machine delays a probe between its sending and its result.
 func (m *Recorder) extend(key openStop, from, to time.Time) {
 	if _, begun := m.open[key]; !begun {
-		stop := quorum.Stop{Span: quorum.Span{From: from}, Host: key.host, Answered: m.answered[key.host]}
+		stop := quorum.Stop{From: from, Host: key.host, Answered: m.answered[key.host]}
 		if !key.joined {
 			stop.Reason = quorum.NeverStarted // the member list says so
 		} else {

@@ -138,7 +138,7 @@ func quorumFault(f check.Fault, verb string) quorum.Fault {
 	if f.Name == InheritedFault {
 		verb = "was " + InheritedFault
 	}
-	q := quorum.Fault{Span: quorum.Span{From: f.Injected, To: f.Healed}, Hosts: f.Hosts, Visible: f.Visible}
+	q := quorum.Fault{From: f.Injected, To: f.Healed, Hosts: f.Hosts, Visible: f.Visible}
 	q.Verb = cmp.Or(verb, fmt.Sprintf("had the fault %q", f.Name))
 	switch {
 	case f.Kills && f.Lasts:

@@ -69,7 +69,7 @@ func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []voterChang
 			continue
 		}
 		host, at := action.Host, sent[r.Step]
-		stop := quorum.Stop{Span: quorum.Span{From: at}, Host: host, Checked: action.At, Reason: reason}
+		stop := quorum.Stop{From: at, Host: host, Checked: action.At, Reason: reason}
 		switch action.Effect {
 		case check.Promotes:
 			changes = append(changes, voterChange{At: at, Checked: action.At, Apply: func(voters []string) []string { return append(voters, host) }})

@@ -81,7 +81,7 @@ func (x *exploration) grid() report.Grid {
 	g := report.Grid{Name: "explore " + x.Pattern + runner.ShardLabel(x.Shard), Verdict: string(x.verdict()), Sentence: x.headline(), Coverage: x.coverage()}
 	dir, _ := filepath.Abs(x.Dir) // links are then absolute
 	note := func(o search.Outcome) report.GridNote {
-		n := report.GridNote{GridCell: report.GridCell{Status: string(o.Status), Reason: o.Reason}, Faults: o.Trial.String()}
+		n := report.GridNote{Status: string(o.Status), Reason: o.Reason, Faults: o.Trial.String()}
 		if o.Report != "" {
 			n.Link = (&url.URL{Path: file.PathFrom(dir, o.Report)}).String()
 		}

@@ -98,13 +98,13 @@ func readFiles(ctx context.Context, paths []string, inventories *scenario.Invent
 		return nil, nil, err
 	}
 	for _, p := range partial {
-		i := strings.LastIndex(p, "#")
-		some, _, err := file.ReadAll(ctx, []string{p[:i]}, inventories)
+		path, name, _ := strings.CutLast(p, "#")
+		some, _, err := file.ReadAll(ctx, []string{path}, inventories)
 		if err != nil {
 			return nil, nil, err
 		}
-		if some, err = Pick(some, p[i+1:]); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", p[:i], err)
+		if some, err = Pick(some, name); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
 		}
 		for _, sc := range some {
 			isSame := func(other scenario.Scenario) bool {

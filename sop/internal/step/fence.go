@@ -204,7 +204,7 @@ func awaitStops(r recovery.Return) (steps []plan.Step) {
 
 func clientUnitAction(name, unit string, verb host.Verb) plan.Act {
 	command := host.Systemctl{Verb: verb, Unit: unit, NoBlock: true} // PostgreSQL may take long to stop
-	return plan.RestartClient{On: plan.On{Host: name, Act: command}}
+	return plan.RestartClient{Host: name, Act: command}
 }
 
 // patroniIsOff also asks the REST API, because a process can outlive its unit.

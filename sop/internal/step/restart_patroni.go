@@ -124,7 +124,7 @@ func listsNewMember(i recovery.Instance) plan.Safeguard {
 
 func loadUnitOfPatroni(i recovery.Instance, isLoaded func(host.Unit) bool) plan.Step {
 	reload := DaemonReload(i.Host)
-	reload.Act = plan.RestartClient{On: plan.On{Host: i.Host, Act: host.Systemctl{Verb: host.DaemonReload}}}
+	reload.Act = plan.RestartClient{Host: i.Host, Act: host.Systemctl{Verb: host.DaemonReload}}
 	reload.Until = func(v view.View) error {
 		if !isLoaded(unitOfPatroni(v, i)) {
 			return fmt.Errorf("systemd on %s has not loaded %s", i.Host, i.Config.Unit)

@@ -48,10 +48,9 @@ func Judge(err error) Outcome {
 // JudgeAnswer classifies the response to any call other than a membership call. An error from
 // the member itself is final.
 func JudgeAnswer(err error) Outcome {
-	var known rpctypes.EtcdError
 	s, fromServer := status.FromError(err)
 	code := s.Code()
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[rpctypes.EtcdError](err); ok {
 		code, fromServer = known.Code(), true
 	}
 	switch {
