@@ -9,9 +9,9 @@ import (
 
 func TestANegatedCommandCanFailAScript(t *testing.T) {
 	for script, passes := range map[string]bool{
-		"! true\ntrue":                             false,
-		"! false\ntrue":                            true,
-		"! false\n! true\ntrue":                    false,
+		"! true\ntrue":          false,
+		"! false\ntrue":         true,
+		"! false\n! true\ntrue": false,
 		"! echo a | grep -q a # why\n# so\n\ntrue": false,
 		"if true; then\n  ! true\nfi\ntrue":        false,
 		"! true || echo ignored\ntrue":             true,

@@ -207,10 +207,10 @@ func TestScenarioFileErrors(t *testing.T) {
 func TestNegatedCommandNeedsQuotes(t *testing.T) {
 	for text, place := range map[string]string{
 		"run: restart\nchecks:\n  - ! etcdctl get old | grep -q old": "a.yml:3",
-		"script: ! ./runbook.sh":                                     "a.yml:1",
-		"run: restart\nworkload: !false":                             "a.yml:2",
-		"run: restart\nbefore: [shell: ! false]":                     "a.yml:2",
-		"name: a\nrun: restart\n---\nname: b\nscript: ! false":       "a.yml:5",
+		"script: ! ./runbook.sh":                               "a.yml:1",
+		"run: restart\nworkload: !false":                       "a.yml:2",
+		"run: restart\nbefore: [shell: ! false]":               "a.yml:2",
+		"name: a\nrun: restart\n---\nname: b\nscript: ! false": "a.yml:5",
 	} {
 		fake.ChdirToFiles(t, "a.yml", text)
 		_, err := runner.SuiteSpec{Pattern: "a.yml"}.Select(t.Context())
