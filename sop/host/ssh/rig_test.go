@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -148,12 +149,18 @@ func keygen(t *testing.T, path string) {
 	require.NoError(t, err, "%s", out)
 }
 
+// Ports are handed out in turn, so that two parallel tests cannot get the same one before either binds it.
+var (
+	firstPort  = 20000 + rand.IntN(10000)
+	portsGiven atomic.Int32
+)
+
 // freePort returns an unused port below the ephemeral range. An outgoing connection could take
 // an ephemeral port before sshd binds it.
 func freePort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
-		port := 20000 + rand.IntN(12000)
+		port := firstPort + int(portsGiven.Add(1))
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err == nil {
 			require.NoError(t, l.Close())
