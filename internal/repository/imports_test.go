@@ -81,7 +81,10 @@ func TestImportsGoOneWay(t *testing.T) {
 func TestDependenciesGoOneWay(t *testing.T) {
 	testenv.Slow(t)
 	const besides = "its own helpers for tests are in the package that makes containers; nothing of ours can reach them"
+	const byTestify = "those helpers import testify, which imports it"
 	excused := exceptions{
+		"lab: net/http/httptest imports testing":                                     byTestify,
+		"scenarios: net/http/httptest imports testing":                               byTestify,
 		"lab: github.com/testcontainers/testcontainers-go imports testing":           besides,
 		"lab: github.com/testcontainers/testcontainers-go/log imports testing":       besides,
 		"scenarios: github.com/testcontainers/testcontainers-go imports testing":     besides,
