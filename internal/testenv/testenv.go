@@ -13,6 +13,7 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 )
 
@@ -39,10 +40,16 @@ func Missing(t testing.TB, reason string) {
 // message, and runs the test again with TESTENV_ALONE, under which it is a failure.
 func Starved(t testing.TB, check string) {
 	t.Helper()
-	if os.Getenv("TESTENV_ALONE") != "" {
+	if len(Undecided()) > 0 {
 		t.Fatalf("the lab was starved of CPU although the test ran alone: %s", check)
 	}
 	t.Logf("NOT TESTED: NOT DECIDED, because the lab was starved of CPU: %s", check)
+}
+
+// Undecided returns the checks that the test has passed to Starved, if it now runs again for them.
+// A long test may then repeat only those.
+func Undecided() []string {
+	return strings.FieldsFunc(os.Getenv("TESTENV_ALONE"), func(r rune) bool { return r == '\n' })
 }
 
 // Slow skips the test under -short, unless -run selects it. It is for tests that take more than

@@ -67,6 +67,9 @@ func TestSlow(t *testing.T) {
 // TestStarvedSample is what TestStarvedTestRunsAgainAlone runs. Its lab is starved as the environment says.
 func TestStarvedSample(t *testing.T) {
 	t.Run("lab/page", func(t *testing.T) {
+		if os.Getenv("TESTENV_ALONE") != "" {
+			require.Equal(t, []string{"a check"}, Undecided())
+		}
 		if os.Getenv("SAMPLE_IS_STARVED") != "" {
 			Starved(t, "a check")
 		}

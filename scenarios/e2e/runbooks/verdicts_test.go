@@ -99,6 +99,11 @@ func runbookCases() []runbookCase {
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
 	labtest.NeedNamespaces(t)
+	if undecided := testenv.Undecided(); len(undecided) > 0 { // only an example can be that without failing
+		pattern := "../../examples/" + strings.Join(undecided, ".yml,../../examples/") + ".yml"
+		labtest.RequireLabsAgree(t, labtest.RunEmbedded(t, pattern), labtest.RunScenarios(t, labtest.ContainerSuite(t), pattern))
+		return
+	}
 	examples, err := filepath.Glob("../../examples/runbook-*.yml")
 	require.NoError(t, err)
 	var runbooks []string // TestRunbookProperties runs migrate and replace

@@ -72,7 +72,7 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summa
 		}
 	}
 	require.Empty(t, disagreements, "the labs disagree, or do not know")
-	require.GreaterOrEqual(t, compared, 2, "too few scenarios ran on both labs")
+	require.GreaterOrEqual(t, compared, min(2, len(container)), "too few scenarios ran on both labs")
 }
 
 func isStarved(sum *result.Summary) bool {
