@@ -75,7 +75,7 @@ func TestEmbeddedHostsAreFaithful(t *testing.T) {
 	t.Run("container", func(t *testing.T) {
 		decided := slices.DeleteFunc(hostCases(), func(c hostCase) bool { return c.root == result.Unknown })
 		container := labtest.RunOnTwoContainerLabs(t, writeHostCases(t, decided))
-		labtest.RequireLabsAgree(t, embedded, container)
+		labtest.RequireLabsAgree(t, embedded, container, 2)
 	})
 }
 

@@ -101,7 +101,8 @@ func TestRunbookVerdicts(t *testing.T) {
 	labtest.NeedNamespaces(t)
 	if undecided := testenv.Undecided(); len(undecided) > 0 { // only an example can be that without failing
 		pattern := "../../examples/" + strings.Join(undecided, ".yml,../../examples/") + ".yml"
-		labtest.RequireLabsAgree(t, labtest.RunEmbedded(t, pattern), labtest.RunScenarios(t, labtest.ContainerSuite(t), pattern))
+		embedded, container := labtest.RunEmbedded(t, pattern), labtest.RunScenarios(t, labtest.ContainerSuite(t), pattern)
+		labtest.RequireLabsAgree(t, embedded, container, len(undecided))
 		return
 	}
 	examples, err := filepath.Glob("../../examples/runbook-*.yml")
@@ -136,7 +137,7 @@ func TestRunbookVerdicts(t *testing.T) {
 		container = run(t, labtest.RunOnTwoContainerLabs, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
 	})
 	if embedded != nil && container != nil { // -run or the lack of Docker may have left one out
-		labtest.RequireLabsAgree(t, embedded, container)
+		labtest.RequireLabsAgree(t, embedded, container, 2)
 	}
 }
 

@@ -49,8 +49,8 @@ func RunScenarios(t *testing.T, spec runner.SuiteSpec, pattern string) map[strin
 	return sums
 }
 
-// RequireLabsAgree requires the same outcome of each scenario that ran on both labs.
-func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summary) {
+// RequireLabsAgree requires the same outcome of each scenario that ran on both labs, and at least so many of those.
+func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summary, atLeast int) {
 	t.Helper()
 	compared := 0
 	var disagreements []string
@@ -72,7 +72,7 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summa
 		}
 	}
 	require.Empty(t, disagreements, "the labs disagree, or do not know")
-	require.GreaterOrEqual(t, compared, min(2, len(container)), "too few scenarios ran on both labs")
+	require.GreaterOrEqual(t, compared, atLeast, "too few scenarios ran on both labs")
 }
 
 func isStarved(sum *result.Summary) bool {
