@@ -36,8 +36,11 @@ func ClientEnv(
 	install *bool, // write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this
 	check *bool, // put, get and delete a test key through every voter
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -46,11 +49,8 @@ func ClientEnv(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "clientEnv", install, check, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Alarm has the targets alarm:...
@@ -75,10 +75,10 @@ func Status(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; implies -sudo
 	verbose *bool, // also list each file that only root can read, and keep raw gRPC errors
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 	metrics *string, // also write the result to this file, in Prometheus's text format
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, lab, metrics)
+	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, metrics, lab)
 }
 
 // Inventory has the targets inventory:...
@@ -120,8 +120,11 @@ func Apply(
 	resume *string, // forget an unfinished run: start-over plans what remains, and abandon changes nothing
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -131,11 +134,8 @@ func Apply(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "apply", check, create, resume, soak, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "apply", check, create, resume, soak, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // AddMember adds hosts to the cluster, each as a learner first.
@@ -143,8 +143,11 @@ func AddMember(
 	ctx context.Context,
 	host string, // inventory name of the host, or several, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -155,11 +158,8 @@ func AddMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "addMember", host, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -167,8 +167,11 @@ func RemoveMember(
 	ctx context.Context,
 	host string, // inventory name of the host, or the ID, name or peer URL of a member
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -180,11 +183,8 @@ func RemoveMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "removeMember", host, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -193,8 +193,11 @@ func ReplaceMember(
 	old string, // inventory name of the host to remove
 	new string, // inventory name of the host to add
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -206,11 +209,8 @@ func ReplaceMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "replaceMember", old, new, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -219,8 +219,11 @@ func Migrate(
 	hosts string, // inventory names of all members afterwards, comma separated; some may be members already
 	stale *string, // what to do about clients that know only old members: wait (default), refuse or ignore
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -232,11 +235,8 @@ func Migrate(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "migrate", hosts, stale, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -247,8 +247,11 @@ func ReloadConfig(
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that has an old list, or whose VIP does not follow the primary
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -259,19 +262,19 @@ func ReloadConfig(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Restart restarts the members one at a time, the leader last.
 func Restart(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -282,11 +285,8 @@ func Restart(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "restart", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -295,8 +295,11 @@ func Upgrade(
 	version string, // a release such as 3.6.16; one minor version at a time
 	downgrade *bool, // go to an older version, or roll back an upgrade
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -307,11 +310,8 @@ func Upgrade(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "upgrade", version, downgrade, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // MoveLeader transfers the leadership.
@@ -319,8 +319,11 @@ func MoveLeader(
 	ctx context.Context,
 	to *string, // inventory name of the new leader; by default the most up-to-date follower
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -330,11 +333,8 @@ func MoveLeader(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "moveLeader", to, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -342,8 +342,11 @@ func Defrag(
 	ctx context.Context,
 	least *string, // skip a member that would free less than this (100MiB)
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -354,11 +357,8 @@ func Defrag(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "defrag", least, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Compact compacts the key history up to a revision.
@@ -367,8 +367,11 @@ func Compact(
 	revision *int, // the oldest revision to keep
 	keep *int, // instead of -revision: how many of the latest revisions to keep
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -378,19 +381,19 @@ func Compact(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "compact", revision, keep, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Disarm disarms the alarms whose cause is gone.
 func (Alarm) Disarm(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -400,11 +403,8 @@ func (Alarm) Disarm(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "alarm:disarm", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -413,8 +413,11 @@ func RotateCerts(
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
 	clients *bool, // with -ca=sign: also reissue client certificates that are valid for servers too, such as PostgreSQL's
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -425,19 +428,19 @@ func RotateCerts(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // EnableAuth enables authentication, or changes a password.
 func EnableAuth(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -447,19 +450,19 @@ func EnableAuth(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "enableAuth", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // StopCluster pauses Patroni and stops all members, for a planned outage.
 func StopCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -469,11 +472,8 @@ func StopCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "stopCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "stopCluster", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PausePatroni keeps a PostgreSQL cluster from promoting a replica during a repair by hand.
@@ -481,8 +481,11 @@ func PausePatroni(
 	ctx context.Context,
 	scope string, // Patroni's name of the PostgreSQL cluster
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -491,19 +494,19 @@ func PausePatroni(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "pausePatroni", scope, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "pausePatroni", scope, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // StartCluster starts the members and each primary, and resumes Patroni.
 func StartCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -512,11 +515,8 @@ func StartCluster(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "startCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "startCluster", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -524,9 +524,15 @@ func Snapshot(
 	ctx context.Context,
 	file string, // file to write, which must not exist; or DIR/, a directory in which the file gets a new name
 	survivors *bool, // without a quorum: copy the data of the most advanced member
+	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
+	keep *int, // with DIR/: afterwards, delete all but this many of the cluster's backups there
+	prove *bool, // restore the file into a throwaway member on this host, and compare it with its source
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -535,14 +541,8 @@ func Snapshot(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	keep *int, // with DIR/: afterwards, delete all but this many of the cluster's backups there
-	prove *bool, // restore the file into a throwaway member on this host, and compare it with its source
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab, keep, prove, inventoryOnly)
+	return cli.Mage(ctx, "snapshot", file, survivors, from, keep, prove, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -551,8 +551,11 @@ func Restore(
 	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved
 	again *bool, // restore a snapshot that was restored here before
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -562,11 +565,8 @@ func Restore(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "restore", file, again, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -574,6 +574,11 @@ func StartMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -582,13 +587,8 @@ func StartMember(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	rehearse *bool, // run it under load on a twin of the cluster in a lab
-	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "startMember", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -596,6 +596,11 @@ func StopMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -604,13 +609,8 @@ func StopMember(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	rehearse *bool, // run it under load on a twin of the cluster in a lab
-	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "stopMember", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -618,6 +618,11 @@ func RepairMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -626,13 +631,8 @@ func RepairMember(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	rehearse *bool, // run it under load on a twin of the cluster in a lab
-	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "repairMember", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -640,6 +640,11 @@ func ForgetHost(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -648,13 +653,8 @@ func ForgetHost(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	rehearse *bool, // run it under load on a twin of the cluster in a lab
-	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "forgetHost", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // CreateCluster creates the cluster that the inventory describes.
@@ -664,8 +664,11 @@ func CreateCluster(
 	safeguard *bool, // overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it
 	auth *bool, // enable authentication in the new cluster
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -675,11 +678,8 @@ func CreateCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -688,8 +688,11 @@ func DestroyCluster(
 	clean *bool, // overrides etcd_clean: true allows an existing cluster to be replaced or destroyed, and false refuses it
 	safeguard *bool, // overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -699,19 +702,19 @@ func DestroyCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
 func PurgeCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -721,11 +724,8 @@ func PurgeCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "purgeCluster", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -733,8 +733,11 @@ func PurgeHost(
 	ctx context.Context,
 	host string, // inventory name of the host
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -744,11 +747,8 @@ func PurgeHost(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
-	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
-	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 ) error {
-	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab, inventoryOnly)
+	return cli.Mage(ctx, "purgeHost", host, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // Rehearse runs the drill: a cluster's whole life in a lab, under load and with a kill.

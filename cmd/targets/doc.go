@@ -9,6 +9,6 @@
 // comment, the targets have no prefix. Mage reads such a command line itself, so it must be in
 // Mage's form: the target, its arguments, then options as -name=value.
 //
-// The signatures of the functions do not change, so they lack the options that are newer than
-// their target. Run takes every option.
+// These functions are for Mage. They have a parameter for each option, so their signatures change
+// whenever a target gains one. A program calls [Run].
 package targets

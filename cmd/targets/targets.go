@@ -19,8 +19,11 @@ func ClientEnv(
 	install *bool, // write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this
 	check *bool, // put, get and delete a test key through every voter
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -30,7 +33,7 @@ func ClientEnv(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "clientEnv", install, check, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Alarm has the targets alarm:...
@@ -53,8 +56,12 @@ func Status(
 	check *bool, // exit with status 1 if anything needs action
 	sudo *bool, // also read what only root can read: data directories, certificates and logs
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; implies -sudo
+	verbose *bool, // also list each file that only root can read, and keep raw gRPC errors
+	metrics *string, // also write the result to this file, in Prometheus's text format
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
-	return cli.MageImported(ctx, "status", tunnel, json, check, sudo, askBecomePass)
+	return cli.MageImported(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, metrics, lab)
 }
 
 // Inventory has the targets inventory:...
@@ -96,8 +103,11 @@ func Apply(
 	resume *string, // forget an unfinished run: start-over plans what remains, and abandon changes nothing
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -108,7 +118,7 @@ func Apply(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "apply", check, create, resume, soak, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.MageImported(ctx, "apply", check, create, resume, soak, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // AddMember adds hosts to the cluster, each as a learner first.
@@ -116,8 +126,11 @@ func AddMember(
 	ctx context.Context,
 	host string, // inventory name of the host, or several, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -129,7 +142,7 @@ func AddMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.MageImported(ctx, "addMember", host, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
 }
 
 // RemoveMember removes one member, or rolls back an interrupted addMember.
@@ -137,8 +150,11 @@ func RemoveMember(
 	ctx context.Context,
 	host string, // inventory name of the host, or the ID, name or peer URL of a member
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -149,8 +165,9 @@ func RemoveMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.MageImported(ctx, "removeMember", host, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // ReplaceMember replaces a running, dead or corrupt member with a new host.
@@ -159,8 +176,11 @@ func ReplaceMember(
 	old string, // inventory name of the host to remove
 	new string, // inventory name of the host to add
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -171,8 +191,9 @@ func ReplaceMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.MageImported(ctx, "replaceMember", old, new, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // Migrate moves the cluster to other hosts and updates its clients.
@@ -181,8 +202,11 @@ func Migrate(
 	hosts string, // inventory names of all members afterwards, comma separated; some may be members already
 	stale *string, // what to do about clients that know only old members: wait (default), refuse or ignore
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -193,8 +217,9 @@ func Migrate(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
+	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot)
+	return cli.MageImported(ctx, "migrate", hosts, stale, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm)
 }
 
 // ReloadConfig updates every file that lists the endpoints.
@@ -205,8 +230,11 @@ func ReloadConfig(
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that has an old list, or whose VIP does not follow the primary
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -218,15 +246,18 @@ func ReloadConfig(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.MageImported(ctx, "reloadConfig", only, settings, restart, vips, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Restart restarts the members one at a time, the leader last.
 func Restart(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -238,7 +269,7 @@ func Restart(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.MageImported(ctx, "restart", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Upgrade changes the etcd version of the members, one at a time, the leader last.
@@ -247,8 +278,11 @@ func Upgrade(
 	version string, // a release such as 3.6.16; one minor version at a time
 	downgrade *bool, // go to an older version, or roll back an upgrade
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -260,7 +294,7 @@ func Upgrade(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.MageImported(ctx, "upgrade", version, downgrade, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // MoveLeader transfers the leadership.
@@ -268,8 +302,11 @@ func MoveLeader(
 	ctx context.Context,
 	to *string, // inventory name of the new leader; by default the most up-to-date follower
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -280,7 +317,7 @@ func MoveLeader(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.MageImported(ctx, "moveLeader", to, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Defrag defragments the databases, one member at a time.
@@ -288,8 +325,11 @@ func Defrag(
 	ctx context.Context,
 	least *string, // skip a member that would free less than this (100MiB)
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -301,7 +341,7 @@ func Defrag(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.MageImported(ctx, "defrag", least, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // Compact compacts the key history up to a revision.
@@ -310,8 +350,11 @@ func Compact(
 	revision *int, // the oldest revision to keep
 	keep *int, // instead of -revision: how many of the latest revisions to keep
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -322,15 +365,18 @@ func Compact(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.MageImported(ctx, "compact", revision, keep, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // Disarm disarms the alarms whose cause is gone.
 func (Alarm) Disarm(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -341,7 +387,7 @@ func (Alarm) Disarm(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.MageImported(ctx, "alarm:disarm", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // RotateCerts renews the members' certificates without a restart; with -ca it replaces the CA.
@@ -350,8 +396,11 @@ func RotateCerts(
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
 	clients *bool, // with -ca=sign: also reissue client certificates that are valid for servers too, such as PostgreSQL's
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -363,15 +412,18 @@ func RotateCerts(
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
+	return cli.MageImported(ctx, "rotateCerts", ca, clients, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot)
 }
 
 // EnableAuth enables authentication, or changes a password.
 func EnableAuth(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -382,15 +434,18 @@ func EnableAuth(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
-	return cli.MageImported(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
+	return cli.MageImported(ctx, "enableAuth", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
 }
 
 // StopCluster pauses Patroni and stops all members, for a planned outage.
 func StopCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -401,7 +456,7 @@ func StopCluster(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "stopCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.MageImported(ctx, "stopCluster", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PausePatroni keeps a PostgreSQL cluster from promoting a replica during a repair by hand.
@@ -409,8 +464,11 @@ func PausePatroni(
 	ctx context.Context,
 	scope string, // Patroni's name of the PostgreSQL cluster
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -420,15 +478,18 @@ func PausePatroni(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "pausePatroni", scope, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "pausePatroni", scope, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // StartCluster starts the members and each primary, and resumes Patroni.
 func StartCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -438,7 +499,7 @@ func StartCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "startCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "startCluster", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Snapshot saves a backup of the key space to a file and verifies it.
@@ -446,9 +507,15 @@ func Snapshot(
 	ctx context.Context,
 	file string, // file to write, which must not exist; or DIR/, a directory in which the file gets a new name
 	survivors *bool, // without a quorum: copy the data of the most advanced member
+	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
+	keep *int, // with DIR/: afterwards, delete all but this many of the cluster's backups there
+	prove *bool, // restore the file into a throwaway member on this host, and compare it with its source
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -458,7 +525,7 @@ func Snapshot(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "snapshot", file, survivors, from, keep, prove, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // Restore builds a new cluster on the inventory's hosts from a snapshot.
@@ -467,8 +534,11 @@ func Restore(
 	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved
 	again *bool, // restore a snapshot that was restored here before
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -479,7 +549,7 @@ func Restore(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.MageImported(ctx, "restore", file, again, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.
@@ -487,6 +557,11 @@ func StartMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -496,7 +571,7 @@ func StartMember(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "startMember", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // StopMember stops members, unless the cluster would lose its quorum.
@@ -504,6 +579,11 @@ func StopMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -513,7 +593,7 @@ func StopMember(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "stopMember", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // RepairMember corrects the URLs, configuration file and TLS files of members, and restarts them.
@@ -521,6 +601,11 @@ func RepairMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -530,7 +615,7 @@ func RepairMember(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "repairMember", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // ForgetHost takes lost hosts out of the inventory of a cluster without a quorum, before a restore.
@@ -538,6 +623,11 @@ func ForgetHost(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -547,7 +637,7 @@ func ForgetHost(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
-	return cli.MageImported(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+	return cli.MageImported(ctx, "forgetHost", hosts, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
 
 // CreateCluster creates the cluster that the inventory describes.
@@ -557,8 +647,11 @@ func CreateCluster(
 	safeguard *bool, // overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it
 	auth *bool, // enable authentication in the new cluster
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -569,7 +662,7 @@ func CreateCluster(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.MageImported(ctx, "createCluster", clean, safeguard, auth, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // DestroyCluster stops the whole cluster and sets its data aside.
@@ -578,8 +671,11 @@ func DestroyCluster(
 	clean *bool, // overrides etcd_clean: true allows an existing cluster to be replaced or destroyed, and false refuses it
 	safeguard *bool, // overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -590,15 +686,18 @@ func DestroyCluster(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.MageImported(ctx, "destroyCluster", clean, safeguard, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PurgeCluster stops the whole cluster and deletes all its data.
 func PurgeCluster(
 	ctx context.Context,
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -609,7 +708,7 @@ func PurgeCluster(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.MageImported(ctx, "purgeCluster", plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // PurgeHost deletes what etcd left on a host that is in no cluster.
@@ -617,8 +716,11 @@ func PurgeHost(
 	ctx context.Context,
 	host string, // inventory name of the host
 	plan *bool, // dry run: show what would change, and change nothing
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
+	inventoryOnly *bool, // with -rehearse: build the twin from the inventory alone, as a new and healthy cluster
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -629,7 +731,7 @@ func PurgeHost(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.MageImported(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.MageImported(ctx, "purgeHost", host, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // Rehearse runs the drill: a cluster's whole life in a lab, under load and with a kill.
@@ -665,8 +767,13 @@ func (Lab) Up(
 	name *string, // name of the lab; by default lab1, lab2, ... or container1, container2, ...
 	etcd *string, // etcd versions: hosts have the first and can install the others; built on first use
 	disks *bool, // give hosts data disks that lab:fault can fill or slow down
+	layout *string, // start a cluster as this tool or guide installs it, with its kind of inventory
+	from *string, // start the cluster of this capture, in the captured state
+	snapshot *string, // with -from: use the data of this snapshot instead of generated data
+	postgres *bool, // create the etcd cluster, and run PostgreSQL, Patroni and vip-manager on it; implies -kind=container
+	patroni *string, // like -postgres, with your own settings for Patroni, such as ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false
 ) error {
-	return cli.MageImported(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks)
+	return cli.MageImported(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout, from, snapshot, postgres, patroni)
 }
 
 // Shell opens a shell in a lab, with etcdctl and its environment.
@@ -765,8 +872,10 @@ func (Scenario) Run(
 	coverage *bool, // print the coverage table even for three runs or fewer
 	inventory *string, // run on a twin of this inventory, except for files that name their own
 	markdown *string, // write a summary to this file as Markdown
+	strict *bool, // fail a scenario that has a warning or is skipped, unless it expects that
+	etcd *string, // start with this etcd version, in place of the one that each scenario names
 ) error {
-	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown)
+	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict, etcd)
 }
 
 // Explore searches for the faults under which a scenario's command or script harms the cluster.
@@ -809,8 +918,9 @@ func (Scenario) List(
 	ctx context.Context,
 	match *string, // only a tier, a suite, names or files, as for scenario:run; the value mutants lists the deliberately wrong procedures. You can also give the value without the option's name
 	inventory *string, // as for scenario:run; shows which scenarios do not fit this inventory
+	yaml *bool, // print the scenarios as a scenario file, to copy and change
 ) error {
-	return cli.MageImported(ctx, "scenario:list", match, inventory)
+	return cli.MageImported(ctx, "scenario:list", match, inventory, yaml)
 }
 
 // Report writes the report.html of a saved run again.

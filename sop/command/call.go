@@ -18,25 +18,20 @@ type Call struct {
 }
 
 // Bind makes a Call from the parameters of a Mage target: its arguments as strings,
-// then a pointer for each of its flags, nil for one that is absent. Flags after
-// Target.OriginalFlags may be left out.
+// then a pointer for each of its flags, nil for one that is absent.
 func Bind(name string, params ...any) (Call, error) {
 	t, err := Find(name, target.All())
 	if err != nil {
 		return Call{}, err
 	}
-	return bindParams(t, params)
-}
-
-func bindParams(t target.Target, params []any) (Call, error) {
-	if want := len(t.Args) + len(t.Flags); len(params) > want || len(params) < len(t.Args)+len(t.OriginalFlags()) {
+	if want := len(t.Args) + len(t.Flags); len(params) != want {
 		return Call{}, fmt.Errorf("%s takes %d parameters and was given %d: run go generate ./cmd/... to update the magefile", t.Name, want, len(params))
 	}
 	c := Call{Target: t.Name, Flags: map[string]string{}}
 	for _, p := range params[:len(t.Args)] {
 		c.Args = append(c.Args, fmt.Sprint(p))
 	}
-	for i, f := range t.Flags[:len(params)-len(t.Args)] {
+	for i, f := range t.Flags {
 		switch p := params[len(t.Args)+i].(type) {
 		case *string:
 			bind(c, f, p)

@@ -29,16 +29,6 @@ type Flag struct {
 	Help, More string
 	// Choices are all valid values, if there is a fixed list.
 	Choices []string
-
-	added int // see addedIn
-}
-
-// addedIn marks a flag that is newer than its target, with the number of the first release that
-// has it (.github/CONTRIBUTING.md names the next one). Callers pass flags by position, so it goes after
-// those of earlier releases, wherever it is declared.
-func (f Flag) addedIn(release int) Flag {
-	f.added = release
-	return f
 }
 
 // about gives the flag with its line of help.

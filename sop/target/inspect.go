@@ -40,9 +40,9 @@ func inspectTargets() []Target {
 			boolean("sudo").about("also read what only root can read: data directories, certificates and logs"),
 			askBecomePass(),
 			boolean("rehearse").about("run the whole remedy on a twin of the cluster in a lab, and report what is " +
-				"kept and lost; implies -sudo").addedIn(3),
-			boolean("verbose").about("also list each file that only root can read, and keep raw gRPC errors").addedIn(4),
-			text("metrics").about("also write the result to this file, in Prometheus's text format").addedIn(10),
+				"kept and lost; implies -sudo"),
+			boolean("verbose").about("also list each file that only root can read, and keep raw gRPC errors"),
+			text("metrics").about("also write the result to this file, in Prometheus's text format"),
 			rehearsalLab(),
 		},
 		Examples: []string{

@@ -32,13 +32,13 @@ func labTargets() []Target {
 				more("For embedded labs: any release from 3.5.0 on. " +
 					"Building one needs Go and takes a few minutes; `ETCDRILL_ETCD` names binaries of your own"),
 			boolean("disks").about("give hosts data disks that lab:fault can fill or slow down"),
-			choice("layout", "autobase", "kubespray", "debian", "percona", "hard-way").about("start a cluster as this tool or guide installs it, with its kind of inventory").addedIn(3),
-			text("from").about("start the cluster of this capture, in the captured state").addedIn(3),
-			beside(text("snapshot"), "from").about("with -from: use the data of this snapshot instead of generated data").addedIn(3),
+			choice("layout", "autobase", "kubespray", "debian", "percona", "hard-way").about("start a cluster as this tool or guide installs it, with its kind of inventory"),
+			text("from").about("start the cluster of this capture, in the captured state"),
+			beside(text("snapshot"), "from").about("with -from: use the data of this snapshot instead of generated data"),
 			boolean("postgres").about("create the etcd cluster, and run PostgreSQL, Patroni and vip-manager on " +
-				"it; implies -kind=container").addedIn(3),
+				"it; implies -kind=container"),
 			each("patroni", anyElement).about("like -postgres, with your own settings for Patroni, such as " +
-				"ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false").addedIn(3),
+				"ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false"),
 		},
 		Examples: []string{
 			"export INVENTORY=$(etcdrill lab:up)",

@@ -30,7 +30,7 @@ func membershipTargets() []Target {
 		About: "It updates the endpoint lists of the clients, removes the member from the cluster, stops it, sets " +
 			"its data aside, and takes the host out of the inventory.",
 		Args:  []Arg{{"HOST", hostHelp + ", or the ID, name or peer URL of a member"}},
-		Flags: append(procedureFlags(), inventoryUpdate(), twinData(), confirm().addedIn(3)),
+		Flags: append(procedureFlags(), inventoryUpdate(), twinData(), confirm()),
 		Examples: []string{
 			"etcdrill removeMember 10.10.10.12 -plan # dry run",
 			"etcdrill removeMember 10.10.10.12",
@@ -47,7 +47,7 @@ func membershipTargets() []Target {
 		About: "A running member is removed after the new one has been promoted. A dead or corrupt member is removed " +
 			"first. For a corrupt member, the CORRUPT alarm is cleared too.",
 		Args:  []Arg{{"OLD", "inventory name of the host to remove"}, {"NEW", "inventory name of the host to add"}},
-		Flags: append(procedureFlags(), inventoryUpdate(), twinData(), confirm().addedIn(3)),
+		Flags: append(procedureFlags(), inventoryUpdate(), twinData(), confirm()),
 		Examples: []string{
 			"etcdrill replaceMember 10.10.10.12 10.10.10.13 -plan",
 			"etcdrill replaceMember 10.10.10.12 10.10.10.13",
@@ -64,7 +64,7 @@ func membershipTargets() []Target {
 			choice("stale", "wait", "refuse", "ignore").about("what to do about clients that know only old "+
 				"members: wait (default), refuse or ignore").
 				more("`wait` waits up to 15 minutes before it removes the last member that they know"),
-		), inventoryUpdate(), twinData(), confirm().addedIn(3)),
+		), inventoryUpdate(), twinData(), confirm()),
 		Examples: []string{
 			"etcdrill migrate 10.10.10.13,10.10.10.14,10.10.10.15 -plan",
 			"etcdrill migrate 10.10.10.13,10.10.10.14,10.10.10.15",

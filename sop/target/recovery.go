@@ -18,10 +18,10 @@ func recoveryTargets() []Target {
 			boolean("survivors").about("without a quorum: copy the data of the most advanced member").
 				more("This reads data directories as root, even with `-plan`"),
 			text("from").about("save the data on one host. HOST saves its member's data, whether it runs or not. "+
-				"HOST:PATH saves one database file").addedIn(3),
-			positive("keep").about("with DIR/: afterwards, delete all but this many of the cluster's backups there").addedIn(10),
+				"HOST:PATH saves one database file"),
+			positive("keep").about("with DIR/: afterwards, delete all but this many of the cluster's backups there"),
 			boolean("prove").about("restore the file into a throwaway member on this host, and compare it with its source").
-				more("If FILE exists, it is only proven, and no cluster is contacted").addedIn(10),
+				more("If FILE exists, it is only proven, and no cluster is contacted"),
 		),
 		Examples: []string{
 			"etcdrill snapshot backup.db",
@@ -46,7 +46,7 @@ func recoveryTargets() []Target {
 	}, {
 		Name: "startMember", Summary: "starts stopped members with the data that they have; it needs no quorum",
 		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
-		Flags:    repairFlags(),
+		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill startMember 10.10.10.11,10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
@@ -55,7 +55,7 @@ func recoveryTargets() []Target {
 	}, {
 		Name: "stopMember", Summary: "stops members, unless the cluster would lose its quorum",
 		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
-		Flags:    repairFlags(),
+		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill stopMember 10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
@@ -67,7 +67,7 @@ func recoveryTargets() []Target {
 		About: "A member is restarted only if that is necessary. If its host has a new address, the clients' " +
 			"endpoint lists are updated too, and two other members may be restarted so that Patroni learns it.",
 		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
-		Flags:    repairFlags(),
+		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill repairMember 10.10.10.12 -plan", "etcdrill repairMember 10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build:    buildRepairMember,
@@ -76,7 +76,7 @@ func recoveryTargets() []Target {
 		Summary:  "takes lost hosts out of the inventory of a cluster without a quorum, before a restore",
 		Discards: true,
 		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
-		Flags:    repairFlags(),
+		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill forgetHost 10.10.10.11,10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
@@ -113,17 +113,6 @@ func buildRestore(_ context.Context, b Builder) (plan.Procedure, error) {
 	p := procedure.Restore{File: b.arg(0), Again: b.Bool("again"), Token: token, Stamp: b.stamp()}
 	p.Since = b.since(p)
 	return p, nil
-}
-
-// repairFlags are those of a procedure for broken hosts, which could not be rehearsed at first.
-func repairFlags() []Flag {
-	flags := procedureFlags()
-	for i, f := range flags {
-		if f.Name == "rehearse" || f.Name == "fault" {
-			flags[i] = f.addedIn(3)
-		}
-	}
-	return flags
 }
 
 func buildRepairMember(_ context.Context, b Builder) (plan.Procedure, error) {

@@ -24,8 +24,8 @@ func scenarioTargets() []Target {
 			boolean("coverage").about("print the coverage table even for three runs or fewer"),
 			text("inventory").about("run on a twin of this inventory, except for files that name their own"),
 			text("markdown").about("write a summary to this file as Markdown"),
-			boolean("strict").addedIn(3).about("fail a scenario that has a warning or is skipped, unless it expects that"),
-			text("etcd").addedIn(3).about("start with this etcd version, in place of the one that each scenario names"),
+			boolean("strict").about("fail a scenario that has a warning or is skipped, unless it expects that"),
+			text("etcd").about("start with this etcd version, in place of the one that each scenario names"),
 		},
 		Examples: []string{
 			"etcdrill scenario:run smoke",
@@ -80,7 +80,7 @@ func scenarioTargets() []Target {
 				"the value mutants lists the deliberately wrong procedures. " +
 				"You can also give the value without the option's name"),
 			text("inventory").about("as for scenario:run; shows which scenarios do not fit this inventory"),
-			boolean("yaml").addedIn(11).about("print the scenarios as a scenario file, to copy and change"),
+			boolean("yaml").about("print the scenarios as a scenario file, to copy and change"),
 		},
 		Examples: []string{
 			"etcdrill scenario:list",

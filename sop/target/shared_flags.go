@@ -20,13 +20,13 @@ func procedureFlags(own ...Flag) []Flag {
 	return append(own,
 		boolean("plan").about("dry run: show what would change, and change nothing"),
 		beside(boolean("sudo"), "plan").about("with -plan: also read the files that only root can read, as "+
-			"the real run does").addedIn(4),
+			"the real run does"),
 		boolean("rehearse").about("run it under load on a twin of the cluster in a lab"),
 		beside(text("fault"), "rehearse").about("with -rehearse: faults to inject, such as "+
 			"isolate:leader@promote+3s; see fault:list"),
 		rehearsalLab(),
 		beside(boolean("inventoryOnly"), "rehearse").about("with -rehearse: build the twin from the inventory alone, "+
-			"as a new and healthy cluster").addedIn(11),
+			"as a new and healthy cluster"),
 		tunnel(),
 		beside(each("waive", waivable), "reason").about("names of safeguards to skip, comma separated"),
 		text("reason").about("a ticket or a sentence for the journals; required with -waive"),
@@ -101,7 +101,7 @@ func labKind(name string) Flag {
 
 func rehearsalLab() Flag {
 	return beside(labKind("lab"), "rehearse").about("with -rehearse: kind of lab; container also runs " +
-		"SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports").addedIn(4)
+		"SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports")
 }
 
 func labName() Flag {

@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -49,7 +48,6 @@ func All() (all []Target) {
 			d.Purpose = purpose
 			d.Site = d.Site || d.IsProcedure()
 			d.Alone = d.Alone || d.Site
-			slices.SortStableFunc(d.Flags, func(a, b Flag) int { return a.added - b.added })
 			all = append(all, d)
 		}
 	}
@@ -92,12 +90,6 @@ func (t Target) ArgNames() (names []string) {
 // TakesList reports whether the last argument is a list. An empty list is accepted by the parser, and
 // refused by the procedure.
 func (t Target) TakesList() bool { return len(t.Args) > 0 && t.Args[len(t.Args)-1].Name == "HOSTS" }
-
-// OriginalFlags are the first of Flags: those that the target's function in cmd/targets has as
-// parameters. They never change.
-func (t Target) OriginalFlags() []Flag {
-	return slices.DeleteFunc(slices.Clone(t.Flags), func(f Flag) bool { return f.added != 0 })
-}
 
 // Flags are the flags that a call was given. command.Call implements it.
 type Flags interface {

@@ -30,7 +30,7 @@ var record = flag.String("record", "", "write the current interface to this file
 
 // Everything in the interface of a release is still there. Additions are allowed.
 func TestInterfaceOfReleases(t *testing.T) {
-	current := slices.Concat(commandLines(), parameters(), jsonOutputs(), safeguardNames())
+	current := slices.Concat(commandLines(), jsonOutputs(), safeguardNames())
 	if *record != "" {
 		require.NoError(t, os.WriteFile(*record, []byte(strings.Join(current, "\n")+"\n"), 0o644))
 	}
@@ -72,23 +72,6 @@ func commandLines() (lines []string) {
 	}
 	for _, name := range target.Waivable() {
 		lines = append(lines, "waiver "+name)
-	}
-	return lines
-}
-
-// parameters describes what cli.Mage and the functions of cmd/targets take by position.
-// The compiler cannot see that two parameters of one type have changed places.
-func parameters() (lines []string) {
-	for _, t := range target.All() {
-		names := t.ArgNames()
-		for i, f := range t.Flags {
-			if i < len(t.OriginalFlags()) {
-				names = append(names, f.Name)
-			} else {
-				lines = append(lines, fmt.Sprintf("parameter %d of %s is %s", len(t.Args)+i+1, t.Name, f.Name))
-			}
-		}
-		lines = append(lines, fmt.Sprintf("function %s(%s)", t.Name, strings.Join(names, ", ")))
 	}
 	return lines
 }

@@ -86,9 +86,6 @@ func generate() (map[string][]byte, error) {
 	all := target.All()
 	magefile, err1 := functions(magefileHeader, "Mage", all)
 	some := slices.DeleteFunc(slices.Clone(all), func(t target.Target) bool { return slices.Contains(notImportable, t.Name) })
-	for i, t := range some {
-		some[i].Flags = t.OriginalFlags() // exported signatures do not change
-	}
 	importable, err2 := functions(importableHeader, "MageImported", some)
 	names, err3 := adviceNames(all)
 	return map[string][]byte{
