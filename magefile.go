@@ -1006,7 +1006,7 @@ func Lint(
 	return cli.Mage(ctx, "lint")
 }
 
-// Check runs lint, all tests with and without the race detector, the drill and the smoke scenarios.
+// Check runs .ci/run: the checks that must pass before a merge.
 func Check(
 	ctx context.Context,
 ) error {

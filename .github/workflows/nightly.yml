@@ -21,8 +21,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
@@ -62,12 +62,13 @@ jobs:
           - ./cmd/targets -run 'EverySite|UnderPatroni' -every-site # the same, rehearsed on each layout and under Patroni
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop/{internal/step,engine,procedure,status/diagnose} -exhaustive # every kill point, on fakes
+          - ./sop/... ./lab/... -race # all under the race detector
           - ./sop/internal/fake/simulation -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
@@ -77,8 +78,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
@@ -95,8 +96,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
@@ -115,18 +116,21 @@ jobs:
           name: histories
           path: histories/
           if-no-files-found: ignore
-  check: # with the stories, and all of sop and lab under the race detector
+  part:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [gate, procedures, incidents, rehearsals, postgres, hosts, runbooks, manual, labs, scenarios, suites, stories]
     runs-on: ubuntu-24.04
-    # Ten minutes more than the limit in .ci/run, so that it ends first and prints its summary.
-    timeout-minutes: 250
+    timeout-minutes: 70
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
       - name: Check
-        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run check
+        run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run ${{ matrix.part }}
       - name: Make the run directories readable
         if: failure()
         run: sudo chmod -R a+rX .etcdrill || true
@@ -134,7 +138,7 @@ jobs:
         if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: runs-check
+          name: runs-${{ matrix.part }}
           path: .etcdrill/runs/
           include-hidden-files: true
           if-no-files-found: ignore
@@ -147,8 +151,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
@@ -166,8 +170,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true
@@ -180,8 +184,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27.x"
           check-latest: true

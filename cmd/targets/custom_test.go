@@ -14,7 +14,6 @@ import (
 	"github.com/etcdrill/etcdrill/internal/repository"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/sop"
 )
 
 const teamDir, tutorialPage = "docs/lab/team", "docs/lab/runbooks.md"
@@ -68,11 +67,6 @@ func (w walkthrough) run(t *testing.T, status int, script string) string {
 	out, err := sh.CombinedOutput()
 	t.Logf("$ %s\n%s", script, out)
 	got := sh.ProcessState.ExitCode()
-	mayBeUndecided := got == sop.ExitUndecided || got == sop.ExitOK // a skipped Go test exits with 0
-	if got != status && mayBeUndecided && regexp.MustCompile(`starved\s+of\s+CPU`).Match(out) {
-		testenv.Starved(t, script)
-		t.SkipNow()
-	}
 	const lastBytes = 3000 // a summary of CI may show only this message
 	require.Equal(t, status, got, "%s: %v, after\n%s", script, err, out[max(0, len(out)-lastBytes):])
 	return string(out)

@@ -24,21 +24,51 @@ func outputOf(t *testing.T, program string, args ...string) []string {
 	return strings.Fields(string(out))
 }
 
-func TestPartsCoverEveryPackageOnce(t *testing.T) {
+// A quick test belongs to the gate, which runs them all. A slow test belongs to the part that tests its package.
+func TestEveryTestIsInOneTier(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NeedPrograms(t, "bash")
-	hasNoPackages := func(part string) bool { return part == "code" || part == "suites" }
-	parts := slices.DeleteFunc(outputOf(t, ".ci/run", "list"), hasNoPackages)
-	covered := outputOf(t, ".ci/test", append([]string{"-list"}, parts...)...)
-	covered = append(covered, outputOf(t, ".ci/race", "list")...)
+	module := outputOf(t, "go", "list", "-m")[0]
+	var tested []string
+	for _, s := range Steps(t) {
+		switch s.Verb {
+		case "test", "race":
+			for _, dir := range s.Args {
+				tested = append(tested, module+"/"+dir)
+			}
+		case "test-the-rest":
+			tested = append(tested, outputOf(t, ".ci/step", "list-the-rest")...)
+		}
+	}
 	all := outputOf(t, "go", "list", "-find", "./...")
-	require.ElementsMatch(t, all, covered, "list A has the packages, and list B what .ci/parts and .ci/race run")
+	require.ElementsMatch(t, all, tested, "list A has the packages, and list B what .ci/parts tests")
 }
 
-func TestWorkflowRunsEveryPart(t *testing.T) {
+func TestGateRunsTheCommandsOfTheREADME(t *testing.T) {
+	var commands []string
+	for _, s := range Steps(t) {
+		if s.Part == "gate" && s.Verb == "run" {
+			commands = append(commands, strings.Join(s.Args, " "))
+		}
+	}
+	require.Subset(t, commands, []string{"go tool mage rehearse -seed=1", "go tool mage test", "go tool mage lint"})
+	require.Contains(t, ReadFile(t, "README.md"), "    go tool mage test ")
+}
+
+func TestWorkflowsRunEveryPart(t *testing.T) {
 	testenv.NeedPrograms(t, "bash")
+	require.Regexp(t, `run: .*\.ci/run\n`, ReadFile(t, ".github/workflows/ci.yml"))
 	matrix := "part: [" + strings.Join(outputOf(t, ".ci/run", "list"), ", ") + "]\n"
-	require.Contains(t, ReadFile(t, ".github/workflows/ci.yml"), matrix)
+	require.Contains(t, ReadFile(t, ".github/workflows/nightly.yml"), matrix)
+}
+
+func TestManualSaysWhenToRunEachPart(t *testing.T) {
+	page := ReadFile(t, "docs/development/testing.md")
+	for _, s := range Steps(t) {
+		if s.Part != "gate" {
+			require.Contains(t, page, "| `"+s.Part+"` |")
+		}
+	}
 }
 
 func TestNightlyFuzzesEveryTarget(t *testing.T) {
@@ -98,8 +128,8 @@ func TestSlowIsTheOnlyMarker(t *testing.T) {
 	excused.allUsed(t)
 }
 
-func TestGateLeavesOutNoSlowTest(t *testing.T) {
-	leavesOut := regexp.MustCompile(`(?m)^[^#\n]*(\s-short\b|\s-skip\b|mage test\b)`)
+func TestNoPartLeavesOutATest(t *testing.T) {
+	leavesOut := regexp.MustCompile(`(?m)^[^#\n]*\s-(short|skip)\b`)
 	for _, name := range Files(t) {
 		if path.Dir(name) != ".ci" {
 			continue
@@ -112,7 +142,7 @@ func TestGateLeavesOutNoSlowTest(t *testing.T) {
 
 func TestFewTestsWaitForAFlag(t *testing.T) {
 	excused := exceptions{
-		"TestStory":           "the stories take a quarter of an hour; check runs them",
+		"TestStory":           "the stories take a quarter of an hour, and have a part of their own",
 		"TestKnownEtcdBugs":   "it tests old releases of etcd, and builds each; nightly runs it",
 		"newSiteWalkthrough":  "its tests rehearse thirty times, and reboot a site under Patroni; nightly runs them",
 		"TestRecordDatabases": "it writes test data, and checks nothing",

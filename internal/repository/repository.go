@@ -92,7 +92,7 @@ func Files(t *testing.T) []string {
 			switch {
 			case err != nil:
 				return err
-			case d.IsDir() && slices.Contains([]string{".git", ".etcdrill", ".testbin"}, d.Name()):
+			case d.IsDir() && slices.Contains([]string{".git", ".etcdrill"}, d.Name()):
 				return fs.SkipDir
 			case d.Type().IsRegular():
 				rel, err := filepath.Rel(root, p)

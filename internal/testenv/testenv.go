@@ -4,16 +4,13 @@
 // A test that lacks a program is skipped with the words NOT TESTED. .ci/run installs every
 // program and sets TESTENV_STRICT, which turns such a skip into a failure.
 //
-// A test that calls Starved runs once more at the end of .ci/run, alone.
-//
-// A test that calls Slow runs in .ci/run, and not in `go tool mage test`.
+// A test that calls Slow runs in the gate or in a part of .ci/run, and not in `go tool mage test`.
 package testenv
 
 import (
 	"flag"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
 )
 
@@ -36,27 +33,11 @@ func Missing(t testing.TB, reason string) {
 	t.Skipf("NOT TESTED: %s", reason)
 }
 
-// Starved reports a check that a lab could not decide for lack of CPU. .ci/starved looks for this
-// message, and runs the test again with TESTENV_ALONE, under which it is a failure.
-func Starved(t testing.TB, check string) {
-	t.Helper()
-	if len(Undecided()) > 0 {
-		t.Fatalf("the lab was starved of CPU although the test ran alone: %s", check)
-	}
-	t.Logf("NOT TESTED: NOT DECIDED, because the lab was starved of CPU: %s", check)
-}
-
-// Undecided returns the checks that the test has passed to Starved, if it now runs again for them.
-// A long test may then repeat only those.
-func Undecided() []string {
-	return strings.FieldsFunc(os.Getenv("TESTENV_ALONE"), func(r rune) bool { return r == '\n' })
-}
-
 // Slow skips the test under -short, unless -run selects it. It is for tests that take more than
 // about half a second of CPU time, or wait for many seconds. It is the only such marker.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() && flag.Lookup("test.run").Value.String() == "" {
-		t.Skip("NOT TESTED: a slow test; .ci/run runs it")
+		t.Skip("NOT TESTED: a slow test; .ci/run full runs it")
 	}
 }

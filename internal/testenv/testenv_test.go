@@ -3,9 +3,6 @@ package testenv
 import (
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"runtime"
 	"testing"
 
@@ -62,42 +59,4 @@ func TestSlow(t *testing.T) {
 	require.Regexp(t, "^skip: NOT TESTED", outcome(t, Slow))
 	set("test.run", "TestSlow")
 	require.Equal(t, "ran", outcome(t, Slow))
-}
-
-// TestStarvedSample is what TestStarvedTestRunsAgainAlone runs. Its lab is starved as the environment says.
-func TestStarvedSample(t *testing.T) {
-	t.Run("lab/page", func(t *testing.T) {
-		if os.Getenv("TESTENV_ALONE") != "" {
-			require.Equal(t, []string{"a check"}, Undecided())
-		}
-		if os.Getenv("SAMPLE_IS_STARVED") != "" {
-			Starved(t, "a check")
-		}
-	})
-	t.Run("other", func(t *testing.T) {
-		require.Empty(t, os.Getenv("TESTENV_ALONE"), "only the starved test runs again")
-	})
-}
-
-func TestStarvedTestRunsAgainAlone(t *testing.T) {
-	Slow(t)
-	NeedPrograms(t, "bash")
-	log := filepath.Join(t.TempDir(), "log")
-	run := func(script string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "bash", "-c", script, "bash", log)
-		cmd.Dir = "../.."
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
-	out, err := run(`SAMPLE_IS_STARVED=1 go test -json -vet=off -count=1 ./internal/testenv -run StarvedSample |
-		go run ./cmd/internal/testreport >"$1"`)
-	require.NoError(t, err, out)
-
-	out, err = run(`.ci/starved "$1"`)
-	require.NoError(t, err, out)
-	require.Contains(t, out, "again, alone: internal/testenv TestStarvedSample/lab/page\nok ")
-
-	out, err = run(`SAMPLE_IS_STARVED=1 .ci/starved "$1"`)
-	require.Error(t, err, out)
-	require.Contains(t, out, "although the test ran alone: a check")
 }

@@ -9,7 +9,7 @@ func developTargets() []Target {
 		Examples: []string{"go tool mage lint"},
 	}, {
 		Name:     "check",
-		Summary:  "runs lint, all tests with and without the race detector, the drill and the smoke scenarios",
+		Summary:  "runs .ci/run: the checks that must pass before a merge",
 		Examples: []string{"go tool mage check"},
 	}}
 }

@@ -57,6 +57,7 @@ func (r *report) read(in io.Reader) error {
 		r.add(e)
 	}
 	r.printSlowest()
+	r.printCount()
 	switch {
 	case lines.Err() != nil:
 		return fmt.Errorf("read the output of go test: %w", lines.Err())
@@ -142,4 +143,15 @@ func (r *report) printSlowest() {
 	for _, e := range r.passed[:min(most, len(r.passed))] {
 		fmt.Fprintf(r.details, "slowest: %5.0f s  %s\n", e.Elapsed, e.name())
 	}
+}
+
+// printCount prints how many tests have passed, without their subtests.
+func (r *report) printCount() {
+	count := 0
+	for _, e := range r.passed {
+		if !strings.Contains(e.Test, "/") {
+			count++
+		}
+	}
+	fmt.Fprintf(r.out, "tests: %d passed\n", count)
 }

@@ -132,7 +132,6 @@ var (
 	consentCode = regexp.MustCompile(`(?m)^Go on: .* (-confirm=\w+)$`)
 	// bareEtcdctl matches a call that has to run on the lab's admin host, because this machine has another network.
 	bareEtcdctl = regexp.MustCompile(`(?m)^ *etcdctl `)
-	starved     = regexp.MustCompile(`starved\s+of\s+CPU`)
 )
 
 // enter runs one command of the page. It reports false if that has no output to compare.
@@ -159,12 +158,7 @@ func (r *reader) enter(line string) (out string, ran bool) {
 	if code := consentCode.FindStringSubmatch(out); code != nil && status == output.ExitRefused {
 		out, status = r.shell(typed + " " + code[1]) // at a terminal, the reader is asked
 	}
-	r.t.Logf("$ %s\n%s", line, out)                                        // with -v, for the writer of a page
-	isVerdict := status == output.ExitUndecided || status == output.ExitOK // a starved script can outlast its fault
-	if status != setting.status && isVerdict && starved.MatchString(out) {
-		testenv.Starved(r.t, line)
-		return out, false
-	}
+	r.t.Logf("$ %s\n%s", line, out) // with -v, for the writer of a page
 	require.Equal(r.t, setting.status, status, "%s\n%s", line, out)
 	require.Regexp(r.t, setting.prints, out, line)
 	if setting.after != "" {

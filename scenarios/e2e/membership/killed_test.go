@@ -47,7 +47,7 @@ func words(w ...string) func(*testing.T, *labtest.Cluster) []string {
 	return func(*testing.T, *labtest.Cluster) []string { return w }
 }
 
-// victims leaves out the procedures whose kill sweeps .ci/run samples.
+// victims leaves out the procedures whose kill sweeps tier pr samples.
 func victims() map[string]victim {
 	return map[string]victim{
 		"createCluster": {

@@ -99,12 +99,6 @@ func runbookCases() []runbookCase {
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
 	labtest.NeedNamespaces(t)
-	if undecided := testenv.Undecided(); len(undecided) > 0 { // only an example can be that without failing
-		pattern := "../../examples/" + strings.Join(undecided, ".yml,../../examples/") + ".yml"
-		embedded, container := labtest.RunEmbedded(t, pattern), labtest.RunScenarios(t, labtest.ContainerSuite(t), pattern)
-		labtest.RequireLabsAgree(t, embedded, container, len(undecided))
-		return
-	}
 	examples, err := filepath.Glob("../../examples/runbook-*.yml")
 	require.NoError(t, err)
 	var runbooks []string // TestRunbookProperties runs migrate and replace

@@ -77,3 +77,24 @@ after:
 expect:
   demotions: 1
   checks: [vip-follows]
+---
+name: postgres-paused-for-a-repair
+description: >-
+  Two members are down for longer than Patroni waits, and pausePatroni runs without a quorum.
+  startCluster must bring back the members and the same primary, and leave no fence and no pause.
+  A failover could lose committed rows.
+tier: nightly
+suites: [postgres]
+cluster: built-in
+postgres: {ttl: 20, loop_wait: 2, retry_timeout: 3, failsafe_mode: false}
+with: [switchover]
+before:
+  - do: crash:10.10.10.10+end
+  - do: crash:10.10.10.11+end
+  - do: wait=8s
+run: pausePatroni pg-test
+after:
+  - startCluster
+expect:
+  demotions: 1
+  checks: [vip-follows]

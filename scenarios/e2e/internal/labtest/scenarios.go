@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/result"
@@ -59,10 +58,6 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summa
 		if !ran || real.Verdict == result.Skipped || simulated.Verdict == result.Skipped {
 			continue
 		}
-		if isStarved(simulated) || isStarved(real) {
-			testenv.Starved(t, name)
-			continue
-		}
 		compared++
 		t.Logf("%s: %s on the container lab, %s on the embedded lab", name, OutcomeOf(real), OutcomeOf(simulated))
 		if !LabsAgree(simulated, real) {
@@ -73,10 +68,6 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*result.Summa
 	}
 	require.Empty(t, disagreements, "the labs disagree, or do not know")
 	require.GreaterOrEqual(t, compared, atLeast, "too few scenarios ran on both labs")
-}
-
-func isStarved(sum *result.Summary) bool {
-	return sum.Verdict == result.Unknown && strings.Contains(strings.Join(sum.Reasons, " "), "starved of CPU")
 }
 
 // LabsAgree reports whether both labs have decided, and with the same outcome.

@@ -20,7 +20,7 @@ jobs:
     environment: etcd-review # require a reviewer, unless everybody who can push may be root in production
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: ci/apply.sh review
       - if: always()
         run: cat summary.md >>"$GITHUB_STEP_SUMMARY"
@@ -31,7 +31,7 @@ jobs:
     concurrency: etcd-production # a later merge waits, and cancels no run
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: ci/apply.sh apply
       - if: always()
         run: cat summary.md >>"$GITHUB_STEP_SUMMARY"
@@ -41,7 +41,7 @@ jobs:
     environment: etcd-production
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: ci/apply.sh drift
       - if: always()
         run: cat summary.md >>"$GITHUB_STEP_SUMMARY"

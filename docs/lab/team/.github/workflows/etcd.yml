@@ -7,13 +7,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
+      - uses: actions/checkout@v7
         with:
           repository: OWNER/etcdrill # your copy of etcdrill's repository
           ref: COMMIT
           path: _etcdrill
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
       - run: go mod edit -replace=github.com/etcdrill/etcdrill=./_etcdrill && go mod tidy
