@@ -28,13 +28,13 @@ func (s *Observer) FindOwnRevisions(ctx context.Context, v view.View) view.View 
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 	defer stop()
 	if c, err := s.MemberConn(ctx, newest.Endpoint); err == nil {
-		v.OwnRevisions = ownRevisions(ctx, c.KV(), newest.Revision)
+		v.OwnRevisions = OwnRevisions(ctx, c.KV(), newest.Revision)
 	}
 	return v
 }
 
-// ownRevisions goes back from a revision, and compares the lock's keys with those one revision earlier.
-func ownRevisions(ctx context.Context, kv clientv3.KV, newest int64) (own []int64) {
+// OwnRevisions goes back from a revision, and compares the lock's keys with those one revision earlier.
+func OwnRevisions(ctx context.Context, kv clientv3.KV, newest int64) (own []int64) {
 	after, err := lockKeysAt(ctx, kv, newest)
 	lastOwn := newest
 	for revision := newest; err == nil && revision > max(1, newest-maxRevisionsSearched); revision-- {

@@ -1,4 +1,4 @@
-package observe
+package observe_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -49,6 +50,6 @@ func TestOwnRevisions(t *testing.T) {
 		{lockHistory{revisions: "LLcUcL", compacted: 4}, []int64{7, 5}},
 	} {
 		newest := int64(len(tc.history.revisions)) + 1
-		require.Equal(t, tc.want, ownRevisions(t.Context(), tc.history, newest), tc.history.revisions)
+		require.Equal(t, tc.want, observe.OwnRevisions(t.Context(), tc.history, newest), tc.history.revisions)
 	}
 }

@@ -87,7 +87,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 			stage("update the endpoint lists", endpoints.Steps()...),
 		},
 	}
-	pl.Stages = append(stageIfAny(vacateTitle, vacateHost(v, h)...), pl.Stages...)
+	pl.Stages = append(stageIfAny(vacateTitle, VacateHost(v, h)...), pl.Stages...)
 	plan.Warn(&pl, v, p.warnings(v, endpoints)...)
 	p.warnOfEvenSize(&pl, v)
 	for _, name := range hostsToSkip(v) {

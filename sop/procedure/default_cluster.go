@@ -7,12 +7,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// vacateTitle is the title of the stage that vacateHost fills.
+// vacateTitle is the title of the stage that VacateHost fills.
 const vacateTitle = "stop the empty cluster that etcd's package started"
 
-// vacateHost returns the steps that clear a new member's host of a view.DefaultCluster to which no client
+// VacateHost returns the steps that clear a new member's host of a view.DefaultCluster to which no client
 // has written. That is proven before the stop and again after it. Nothing is deleted.
-func vacateHost(v view.View, h string) []plan.Step {
+func VacateHost(v view.View, h string) []plan.Step {
 	if !mustVacate(v, h) {
 		return nil
 	}
@@ -53,7 +53,7 @@ func defaultClusterStamp(v view.View, h string) string {
 	return plan.Stamp(v.HostOrZero(h).Facts.Dirs[c.Dir].Modified)
 }
 
-// blankOrVacated is guard.HostIsBlank before the steps of vacateHost.
+// blankOrVacated is guard.HostIsBlank before the steps of VacateHost.
 func blankOrVacated(v view.View, h string) plan.Safeguard {
 	if mustVacate(v, h) {
 		return guard.DefaultClusterUnused(h, false)

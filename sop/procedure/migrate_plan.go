@@ -107,7 +107,7 @@ func (p *relocationPlanner) removeUnwantedLearners() {
 func (p *relocationPlanner) installEtcd() {
 	var steps []plan.Step
 	for _, h := range p.Joining {
-		p.addStage(vacateTitle, h, vacateHost(p.v, h)...)
+		p.addStage(vacateTitle, h, VacateHost(p.v, h)...)
 		steps = append(steps, step.InstallEtcd(p.v, h)...)
 	}
 	p.addStage("install etcd", "", step.InParallel(steps)...)

@@ -29,7 +29,7 @@ func ChooseCluster(v, last View) []Look {
 		}
 		l.isSeparate = true
 		looks[i] = l
-		if !c.isOnInventoryHost(l) && !c.listsHostOf(own, l) {
+		if !c.isOnInventoryHost(l) && !c.v.ListsHostOf(own, l) {
 			looks[i] = Look{Endpoint: l.Endpoint, Host: l.Host, Problem: "it answers for a cluster outside the inventory"}
 			looks[i].outsider = &l
 		}
@@ -73,6 +73,13 @@ func OwnVoterReports(v View) []Look {
 
 // mostFrequentID returns the cluster ID of most answers that count, or zero. The recorded ID wins a tie.
 func mostFrequentID(v View, counts func(Look) bool) (best uint64) {
+	if id, isOnly := onlyClusterID(v.Looks); isOnly {
+		isCounted := func(l Look) bool { return l.Answers() && counts(l) }
+		if slices.ContainsFunc(v.Looks, isCounted) {
+			return id
+		}
+		return 0
+	}
 	count := map[uint64]int{}
 	for _, l := range v.Looks {
 		if l.Answers() && counts(l) {
@@ -86,6 +93,21 @@ func mostFrequentID(v View, counts func(Look) bool) (best uint64) {
 		}
 	}
 	return best
+}
+
+// onlyClusterID reports whether all answers have one cluster ID. Nearly every question about a member asks for
+// the cluster's ID, and this usual case needs no counting.
+func onlyClusterID(reports []Look) (id uint64, isOnly bool) {
+	for i := range reports {
+		switch l := &reports[i]; {
+		case !l.Answers():
+		case !isOnly:
+			id, isOnly = l.ClusterID, true
+		case l.ClusterID != id:
+			return 0, false
+		}
+	}
+	return id, isOnly
 }
 
 type chooser struct{ v, last View }
@@ -106,7 +128,7 @@ func (c chooser) inventoryAnswers() bool {
 
 // mayDecide reports whether an answer has a say in the choice.
 func (c chooser) mayDecide(l Look) bool {
-	if c.isOnInventoryHost(l) || c.wasMember(l) {
+	if c.isOnInventoryHost(l) || c.last.HadMember(l) {
 		return true
 	}
 	if c.inventoryAnswers() {
@@ -116,19 +138,19 @@ func (c chooser) mayDecide(l Look) bool {
 	return slices.ContainsFunc(l.Members, isOnListedHost) || isForwardedTo(c.v, l.Endpoint)
 }
 
-// wasMember reports whether an answer comes from a member of the last observation that has not left the others.
+// HadMember reports whether a later answer comes from a member of this observation that has not left the others.
 // A run follows its cluster in this way, also if it does not edit the inventory.
-func (c chooser) wasMember(l Look) bool {
-	if _, listed := c.last.ByID(l.MemberID); !listed || l.ClusterID != c.last.ClusterID() || c.wasSeparate(l) {
+func (v View) HadMember(l Look) bool {
+	if _, listed := v.ByID(l.MemberID); !listed || l.ClusterID != v.ClusterID() || v.hadSeparate(l) {
 		return false
 	}
-	kept := MembersWhere(c.last, func(m Member) bool { return !m.Learner && hasMember(l, m.ID) })
-	return 2*len(kept) >= len(c.last.Voters())
+	kept := MembersWhere(v, func(m Member) bool { return !m.Learner && hasMember(l, m.ID) })
+	return 2*len(kept) >= len(v.Voters())
 }
 
-// wasSeparate reports whether the last observation found the same process in another cluster.
-func (c chooser) wasSeparate(l Look) bool {
-	return slices.ContainsFunc(slices.Concat(c.last.Looks, Outsiders(c.last)), func(o Look) bool {
+// hadSeparate reports whether this observation found the process of a later answer in another cluster.
+func (v View) hadSeparate(l Look) bool {
+	return slices.ContainsFunc(slices.Concat(v.Looks, Outsiders(v)), func(o Look) bool {
 		return o.isSeparate && o.Endpoint == l.Endpoint && o.MemberID == l.MemberID && o.ClusterID == l.ClusterID
 	})
 }
@@ -143,7 +165,7 @@ func (c chooser) sidesOf(id uint64) (sides []side) {
 		rest = rest[1:]
 		for i := 0; i < len(s); i++ {
 			rest = slices.DeleteFunc(rest, func(l Look) bool {
-				joins := listEachOther(s[i], l)
+				joins := ListEachOther(s[i], l)
 				if joins {
 					s = append(s, l)
 				}
@@ -157,9 +179,9 @@ func (c chooser) sidesOf(id uint64) (sides []side) {
 	return sides
 }
 
-// listEachOther reports whether two answers come from one cluster. Those with one member ID are from one process,
+// ListEachOther reports whether two answers come from one cluster. Those with one member ID are from one process,
 // or from a clone. A clone has published other URLs, or has dropped the other members.
-func listEachOther(a, b Look) bool {
+func ListEachOther(a, b Look) bool {
 	if a.MemberID != b.MemberID {
 		areBothListed := hasMember(a, b.MemberID) && hasMember(b, a.MemberID)
 		return areBothListed || follows(a, b) || follows(b, a)
@@ -196,7 +218,7 @@ func (c chooser) bestOf(sides []side) side {
 
 // wasOwn keeps a run from changing sides while its own one answers.
 func (c chooser) wasOwn(s side) bool {
-	return slices.ContainsFunc(s, func(l Look) bool { return !c.wasSeparate(l) })
+	return slices.ContainsFunc(s, func(l Look) bool { return !c.last.hadSeparate(l) })
 }
 
 // isLeftBehind reports whether a side has no quorum, and still lists a member that serves without it. Its own
@@ -234,17 +256,17 @@ func (c chooser) countHosts(s side, sides []side) int {
 // listsSide reports whether s lists a member that answers for another side, o.
 func (c chooser) listsSide(s, o side) bool {
 	isOther := s[0].Endpoint != o[0].Endpoint
-	return isOther && slices.ContainsFunc(o, func(l Look) bool { return c.listsHostOf(s, l) })
+	return isOther && slices.ContainsFunc(o, func(l Look) bool { return c.v.ListsHostOf(s, l) })
 }
 
-// listsHostOf reports whether a side lists the member of an answer, at the address that has answered.
-func (c chooser) listsHostOf(s side, l Look) bool {
-	return slices.ContainsFunc(s, func(own Look) bool {
+// ListsHostOf reports whether one of some reports lists the member of an answer, at the address that has answered.
+func (v View) ListsHostOf(reports []Look, l Look) bool {
+	return slices.ContainsFunc(reports, func(own Look) bool {
 		m, listed := MemberByID(own.Members, l.MemberID)
 		if !listed {
 			return false
 		}
-		return c.v.HostOf(m) == l.Host || slices.Contains(ReachableClientURLs(c.v, m), l.Endpoint)
+		return v.HostOf(m) == l.Host || slices.Contains(ReachableClientURLs(v, m), l.Endpoint)
 	})
 }
 

@@ -1,4 +1,4 @@
-package view
+package view_test
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // In these tests a host is named by one letter, and the member on it has that letter as its ID.
@@ -15,29 +16,29 @@ import (
 func letterURL(letter rune, port string) string { return "https://" + string(letter) + ":" + port }
 
 // answerOf returns the report of a host that lists some members. A leader of 0 is none.
-func answerOf(on, leader rune, listed string) Look {
-	l := Look{Endpoint: letterURL(on, "2379"), Host: string(on), ClusterID: 1, MemberID: uint64(on), Leader: uint64(leader), Term: 2}
+func answerOf(on, leader rune, listed string) view.Look {
+	l := view.Look{Endpoint: letterURL(on, "2379"), Host: string(on), ClusterID: 1, MemberID: uint64(on), Leader: uint64(leader), Term: 2}
 	for _, m := range listed {
-		l.Members = append(l.Members, Member{ID: uint64(m), PeerURLs: []string{letterURL(m, "2380")}, ClientURLs: []string{letterURL(m, "2379")}})
+		l.Members = append(l.Members, view.Member{ID: uint64(m), PeerURLs: []string{letterURL(m, "2380")}, ClientURLs: []string{letterURL(m, "2379")}})
 	}
 	return l
 }
 
 // forcedOn returns the report of a member after force-new-cluster.
-func forcedOn(on rune) Look {
+func forcedOn(on rune) view.Look {
 	l := answerOf(on, on, string(on))
 	l.Term = 99
 	return l
 }
 
 // observed returns a View as an observation makes it of some answers.
-func observed(hosts string, admin AdminView, last View, answers ...Look) View {
-	v := View{Wanted: inventory.Group{Scheme: "https", ClientPort: 2379, PeerPort: 2380}, Admin: admin, Looks: answers}
+func observed(hosts string, admin view.AdminView, last view.View, answers ...view.Look) view.View {
+	v := view.View{Wanted: inventory.Group{Scheme: "https", ClientPort: 2379, PeerPort: 2380}, Admin: admin, Looks: answers}
 	for _, h := range hosts {
 		v.Wanted.Hosts = append(v.Wanted.Hosts, inventory.Host{Name: string(h), Addr: string(h), ClientPort: 2379, PeerPort: 2380})
 	}
-	v.Looks = ChooseCluster(v, last)
-	if voters := OwnVoterReports(v); len(voters) > 0 {
+	v.Looks = view.ChooseCluster(v, last)
+	if voters := view.OwnVoterReports(v); len(voters) > 0 {
 		v.Members = voters[0].Members
 	}
 	return v
@@ -50,13 +51,13 @@ func TestChooseCluster(t *testing.T) {
 	clone.Endpoint, clone.Host, clone.Members[0].ClientURLs = d.Endpoint, d.Host, []string{d.Endpoint}
 	otherID := forcedOn('d')
 	otherID.ClusterID = 2
-	moved := []Look{answerOf('d', 'd', "de"), answerOf('e', 'd', "de")}
-	before := observed("a", AdminView{}, View{}, answerOf('a', 'd', "ade"), answerOf('d', 'd', "ade"), answerOf('e', 'd', "ade"))
-	split := observed("ab", AdminView{}, View{}, answerOf('a', 'a', "abc"), b, forcedOn('c'))
-	splitOfTwo := observed("a", AdminView{}, View{}, answerOf('a', 0, "ad"), d)
+	moved := []view.Look{answerOf('d', 'd', "de"), answerOf('e', 'd', "de")}
+	before := observed("a", view.AdminView{}, view.View{}, answerOf('a', 'd', "ade"), answerOf('d', 'd', "ade"), answerOf('e', 'd', "ade"))
+	split := observed("ab", view.AdminView{}, view.View{}, answerOf('a', 'a', "abc"), b, forcedOn('c'))
+	splitOfTwo := observed("a", view.AdminView{}, view.View{}, answerOf('a', 0, "ad"), d)
 	then := time.Unix(100, 0)
-	record := func(id uint64, added, removed string) AdminView {
-		admin := AdminView{ClusterID: id, Added: map[string]time.Time{}, Removed: map[string]time.Time{}}
+	record := func(id uint64, added, removed string) view.AdminView {
+		admin := view.AdminView{ClusterID: id, Added: map[string]time.Time{}, Removed: map[string]time.Time{}}
 		for _, h := range added {
 			admin.Added[string(h)] = then
 		}
@@ -70,45 +71,45 @@ func TestChooseCluster(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		inventory      string
-		admin          AdminView
-		last           View
-		answers        []Look
+		admin          view.AdminView
+		last           view.View
+		answers        []view.Look
 		own, outsiders string
 	}{
-		"a copy on another host":              {inventory: "abc", answers: []Look{d, a, b}, own: "ab", outsiders: "d"},
-		"a copy while the cluster is down":    {inventory: "abc", admin: record(1, "d", ""), answers: []Look{d}, outsiders: "d"},
-		"a copy beside a minority":            {inventory: "abc", answers: []Look{d, answerOf('a', 0, "abc")}, own: "a", outsiders: "d"},
+		"a copy on another host":              {inventory: "abc", answers: []view.Look{d, a, b}, own: "ab", outsiders: "d"},
+		"a copy while the cluster is down":    {inventory: "abc", admin: record(1, "d", ""), answers: []view.Look{d}, outsiders: "d"},
+		"a copy beside a minority":            {inventory: "abc", answers: []view.Look{d, answerOf('a', 0, "abc")}, own: "a", outsiders: "d"},
 		"a copy that has grown":               {inventory: "a", answers: append(moved[:2:2], answerOf('a', 'a', "a")), own: "a", outsiders: "de"},
-		"a clone of a member":                 {inventory: "abc", answers: []Look{clone, a, b}, own: "ab", outsiders: "d"},
-		"a clone of the only member":          {inventory: "a", answers: []Look{clone, answerOf('a', 'a', "a")}, own: "a", outsiders: "d"},
-		"another ID is left to a safeguard":   {inventory: "abc", answers: []Look{otherID, a}, own: "a"},
-		"another ID while the cluster is off": {inventory: "abc", answers: []Look{otherID}, outsiders: "d"},
+		"a clone of a member":                 {inventory: "abc", answers: []view.Look{clone, a, b}, own: "ab", outsiders: "d"},
+		"a clone of the only member":          {inventory: "a", answers: []view.Look{clone, answerOf('a', 'a', "a")}, own: "a", outsiders: "d"},
+		"another ID is left to a safeguard":   {inventory: "abc", answers: []view.Look{otherID, a}, own: "a"},
+		"another ID while the cluster is off": {inventory: "abc", answers: []view.Look{otherID}, outsiders: "d"},
 
-		"a copy in the inventory":               {inventory: "abcd", answers: []Look{d, a, b}, own: "ab"},
-		"one in the inventory, and a minority":  {inventory: "abcd", answers: []Look{d, answerOf('a', 0, "abc")}, own: "a"},
-		"one on a host recorded as removed":     {inventory: "ad", admin: record(1, "", "d"), answers: []Look{d, answerOf('a', 'a', "a")}, own: "a"},
-		"a host that was added again":           {inventory: "ad", admin: addedAgain, answers: []Look{answerOf('a', 'a', "a"), d}, own: "a"},
-		"a forced member beside a quorum":       {inventory: "abc", answers: []Look{forcedOn('c'), a, b}, own: "ab"},
-		"a forced member outside the inventory": {inventory: "ab", answers: []Look{forcedOn('c'), answerOf('a', 0, "abc")}, own: "a"},
+		"a copy in the inventory":               {inventory: "abcd", answers: []view.Look{d, a, b}, own: "ab"},
+		"one in the inventory, and a minority":  {inventory: "abcd", answers: []view.Look{d, answerOf('a', 0, "abc")}, own: "a"},
+		"one on a host recorded as removed":     {inventory: "ad", admin: record(1, "", "d"), answers: []view.Look{d, answerOf('a', 'a', "a")}, own: "a"},
+		"a host that was added again":           {inventory: "ad", admin: addedAgain, answers: []view.Look{answerOf('a', 'a', "a"), d}, own: "a"},
+		"a forced member beside a quorum":       {inventory: "abc", answers: []view.Look{forcedOn('c'), a, b}, own: "ab"},
+		"a forced member outside the inventory": {inventory: "ab", answers: []view.Look{forcedOn('c'), answerOf('a', 0, "abc")}, own: "a"},
 		"a forced member after a lost quorum": {inventory: "abcde", own: "c",
-			answers: []Look{answerOf('a', 0, "abcde"), answerOf('b', 0, "abcde"), forcedOn('c')}},
+			answers: []view.Look{answerOf('a', 0, "abcde"), answerOf('b', 0, "abcde"), forcedOn('c')}},
 		"a forced member during an election": {inventory: "abc", own: "ab",
-			answers: []Look{forcedOn('c'), answerOf('a', 0, "abc"), answerOf('b', 0, "abc")}},
-		"a run does not change sides": {inventory: "abc", last: split, answers: []Look{forcedOn('c'), answerOf('a', 0, "abc")}, own: "a"},
-		"a removed member still runs": {inventory: "ab", answers: []Look{answerOf('b', 0, "ab"), answerOf('a', 'a', "a")}, own: "a"},
-		"the side with a leader":      {inventory: "ad", answers: []Look{answerOf('d', 0, "de"), answerOf('a', 'a', "a")}, own: "a"},
+			answers: []view.Look{forcedOn('c'), answerOf('a', 0, "abc"), answerOf('b', 0, "abc")}},
+		"a run does not change sides": {inventory: "abc", last: split, answers: []view.Look{forcedOn('c'), answerOf('a', 0, "abc")}, own: "a"},
+		"a removed member still runs": {inventory: "ab", answers: []view.Look{answerOf('b', 0, "ab"), answerOf('a', 'a', "a")}, own: "a"},
+		"the side with a leader":      {inventory: "ad", answers: []view.Look{answerOf('d', 0, "de"), answerOf('a', 'a', "a")}, own: "a"},
 
-		"a member outside the inventory": {inventory: "a", answers: []Look{a, b}, own: "ab"},
+		"a member outside the inventory": {inventory: "a", answers: []view.Look{a, b}, own: "ab"},
 		"a new member that one voter does not know yet": {inventory: "ab", own: "abd",
-			answers: []Look{answerOf('b', 'a', "ab"), answerOf('d', 'a', "abd"), answerOf('a', 'a', "abd")}},
-		"a listed learner":                   {inventory: "a", answers: []Look{a, answerOf('c', 'a', "")}, own: "ac"},
-		"an unlisted learner":                {inventory: "a", answers: []Look{a, answerOf('d', 'e', "")}, own: "a", outsiders: "d"},
-		"only a learner":                     {inventory: "a", answers: []Look{answerOf('a', 0, "")}, own: "a"},
-		"it lists a host of the inventory":   {inventory: "a", answers: []Look{b}, own: "b"},
+			answers: []view.Look{answerOf('b', 'a', "ab"), answerOf('d', 'a', "abd"), answerOf('a', 'a', "abd")}},
+		"a listed learner":                   {inventory: "a", answers: []view.Look{a, answerOf('c', 'a', "")}, own: "ac"},
+		"an unlisted learner":                {inventory: "a", answers: []view.Look{a, answerOf('d', 'e', "")}, own: "a", outsiders: "d"},
+		"only a learner":                     {inventory: "a", answers: []view.Look{answerOf('a', 0, "")}, own: "a"},
+		"it lists a host of the inventory":   {inventory: "a", answers: []view.Look{b}, own: "b"},
 		"the run has moved the cluster":      {inventory: "a", last: before, answers: moved, own: "de"},
 		"its last old member still runs":     {inventory: "a", last: before, answers: append(moved[:2:2], answerOf('a', 0, "ade")), own: "de"},
-		"a member is forced during the run":  {inventory: "a", last: before, answers: []Look{d}, outsiders: "d"},
-		"a separate member stays so":         {inventory: "a", last: splitOfTwo, answers: []Look{d}, outsiders: "d"},
+		"a member is forced during the run":  {inventory: "a", last: before, answers: []view.Look{d}, outsiders: "d"},
+		"a separate member stays so":         {inventory: "a", last: splitOfTwo, answers: []view.Look{d}, outsiders: "d"},
 		"the record has the move":            {inventory: "a", admin: record(1, "de", "a"), answers: moved, own: "de"},
 		"the record has their removal":       {inventory: "a", admin: record(1, "de", "ade"), answers: moved, outsiders: "de"},
 		"the recorded cluster was destroyed": {inventory: "a", admin: record(0, "de", "a"), answers: moved, outsiders: "de"},
@@ -120,9 +121,9 @@ func TestChooseCluster(t *testing.T) {
 				own = append(own, l.Host)
 			}
 		}
-		for _, l := range Outsiders(v) {
+		for _, l := range view.Outsiders(v) {
 			outsiders = append(outsiders, l.Host)
-			require.True(t, ReportOn(v, l.Host).Answers(), "%s: the answer remains as evidence", name)
+			require.True(t, view.ReportOn(v, l.Host).Answers(), "%s: the answer remains as evidence", name)
 		}
 		require.ElementsMatch(t, strings.Split(c.own, ""), own, name)
 		require.ElementsMatch(t, strings.Split(c.outsiders, ""), outsiders, name)
@@ -134,7 +135,7 @@ func TestChooseCluster(t *testing.T) {
 
 func TestAForcedMemberNeitherVotesNorHidesTheLeader(t *testing.T) {
 	t.Parallel()
-	v := observed("abc", AdminView{}, View{}, forcedOn('c'), answerOf('a', 'a', "abc"), answerOf('b', 'a', "abc"))
+	v := observed("abc", view.AdminView{}, view.View{}, forcedOn('c'), answerOf('a', 'a', "abc"), answerOf('b', 'a', "abc"))
 	require.Len(t, v.Members, 3)
 	require.Len(t, v.LivingVoters(), 2)
 	leader, _ := v.Leader()
@@ -144,7 +145,7 @@ func TestAForcedMemberNeitherVotesNorHidesTheLeader(t *testing.T) {
 
 func TestAnswersWithOneMemberID(t *testing.T) {
 	t.Parallel()
-	on := func(name, listed string) Look {
+	on := func(name, listed string) view.Look {
 		l := answerOf('a', 'a', listed)
 		l.Host = name
 		return l
@@ -152,7 +153,7 @@ func TestAnswersWithOneMemberID(t *testing.T) {
 	addedAgain := on("", "ab")
 	addedAgain.Members[1].ID = 'x'
 	for name, c := range map[string]struct {
-		first, second Look
+		first, second view.Look
 		isOneProcess  bool
 	}{
 		"a member is added between two answers of a host": {on("a", "ab"), on("a", "abc"), true},
@@ -160,7 +161,7 @@ func TestAnswersWithOneMemberID(t *testing.T) {
 		"two unknown hosts have different lists":          {on("", "ab"), on("", "a"), false},
 		"the lists differ only in an ID":                  {on("a", "ab"), addedAgain, false},
 	} {
-		require.Equal(t, c.isOneProcess, listEachOther(c.first, c.second), name)
+		require.Equal(t, c.isOneProcess, view.ListEachOther(c.first, c.second), name)
 	}
 }
 
@@ -168,13 +169,13 @@ func TestWhichAnswerContinuesTheLastObservation(t *testing.T) {
 	t.Parallel()
 	withLearner := answerOf('a', 'a', "abcd")
 	withLearner.Members[3].Learner = true
-	last := observed("abc", AdminView{}, View{}, withLearner, answerOf('b', 'a', "abcd"), forcedOn('c'))
+	last := observed("abc", view.AdminView{}, view.View{}, withLearner, answerOf('b', 'a', "abcd"), forcedOn('c'))
 	otherID := answerOf('b', 'a', "abc")
 	otherID.ClusterID = 2
 	atSameURL := answerOf('b', 'a', "abc")
 	atSameURL.Endpoint = forcedOn('c').Endpoint
 	for name, c := range map[string]struct {
-		answer    Look
+		answer    view.Look
 		wasMember bool
 	}{
 		"it has kept most voters":               {answerOf('b', 'a', "ab"), true},
@@ -183,13 +184,13 @@ func TestWhichAnswerContinuesTheLastObservation(t *testing.T) {
 		"it was separate":                       {answerOf('c', 'a', "abc"), false},
 		"another member answers where that was": {atSameURL, true},
 	} {
-		require.Equal(t, c.wasMember, chooser{last: last}.wasMember(c.answer), name)
+		require.Equal(t, c.wasMember, last.HadMember(c.answer), name)
 	}
 }
 
 func TestOnlyTheLeaderOfACopyLeadsASeparateCluster(t *testing.T) {
 	t.Parallel()
-	v := observed("abcde", AdminView{}, View{}, answerOf('d', 'd', "de"), answerOf('e', 'd', "de"),
+	v := observed("abcde", view.AdminView{}, view.View{}, answerOf('d', 'd', "de"), answerOf('e', 'd', "de"),
 		answerOf('a', 'a', "abc"), answerOf('b', 'a', "abc"), answerOf('c', 'a', "abc"))
 	for _, l := range v.Looks {
 		require.Equal(t, l.Host == "d", l.LeadsSeparateCluster(), l.Host)
@@ -198,9 +199,9 @@ func TestOnlyTheLeaderOfACopyLeadsASeparateCluster(t *testing.T) {
 
 func TestAMemberIsListedAtItsClientURL(t *testing.T) {
 	t.Parallel()
-	own, answer := side{answerOf('a', 'a', "ab")}, answerOf('b', 'a', "ab")
+	own, answer := []view.Look{answerOf('a', 'a', "ab")}, answerOf('b', 'a', "ab")
 	answer.Host = "" // its peer URL has another name
-	require.True(t, chooser{}.listsHostOf(own, answer))
+	require.True(t, view.View{}.ListsHostOf(own, answer))
 	answer.Endpoint = letterURL('x', "2379")
-	require.False(t, chooser{}.listsHostOf(own, answer))
+	require.False(t, view.View{}.ListsHostOf(own, answer))
 }

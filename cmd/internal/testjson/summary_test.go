@@ -44,6 +44,8 @@ func TestPackageIsPrintedWhileOthersRun(t *testing.T) {
 	require.Equal(t, "ok  \tshort\t1.0s", lines.Text())
 
 	require.NoError(t, goTest.Close())
+	require.True(t, lines.Scan())
+	require.Equal(t, "tests: 1 passed", lines.Text())
 	require.False(t, lines.Scan(), lines.Text())
 	require.NoError(t, lines.Err())
 }

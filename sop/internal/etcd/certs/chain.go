@@ -3,24 +3,33 @@ package certs
 import (
 	"bytes"
 	"crypto"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/memo"
 )
 
 // A company's root CA signs issuing CAs, and those sign the members' certificates. Its files list them
 // in any order, and an issuing CA may be in the CA file, in the certificate file, or in both.
 
 // All returns the readable certificates in a PEM file.
-func All(file []byte) (all []*x509.Certificate) {
+func All(file []byte) []*x509.Certificate {
+	all, _ := certificatesOf(file)
+	return slices.Clone(all)
+}
+
+// Each observation reads the same files of the admin host and the members again.
+var certificatesOf = memo.ByKey(sha256.Sum256, func(file []byte) (all []*x509.Certificate, _ error) {
 	for _, block, rest := cutLeaf(file); block != nil; _, block, rest = cutLeaf(rest) {
 		if c, err := Parse(block.Bytes); err == nil {
 			all = append(all, c)
 		}
 	}
-	return all
-}
+	return all, nil
+})
 
 // Encode returns certificates as a PEM file.
 func Encode(all ...*x509.Certificate) (file []byte) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/memo"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 )
 
@@ -101,8 +102,13 @@ type statusPage struct {
 	} `json:"patroni"`
 }
 
-// ParseReport parses the response to GET /patroni.
-func ParseReport(body []byte) (Report, error) {
+// ParseReport parses the response to GET /patroni. Many conditions ask for the same response, so callers
+// share the result, and must not change its slices.
+func ParseReport(body []byte) (Report, error) { return reportOf(body) }
+
+var reportOf = memo.ByKey(func(body []byte) string { return string(body) }, parseReport)
+
+func parseReport(body []byte) (Report, error) {
 	var page statusPage
 	if err := json.Unmarshal(body, &page); err != nil {
 		return Report{}, fmt.Errorf("%w: %w", ErrReply, err)
