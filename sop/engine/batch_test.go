@@ -68,6 +68,7 @@ func wired(op *fake.Operator, cut func(n int) (int, bool)) (sent *[]int) {
 // A new member's files are sent in one batch, as are all other changes that need no check in
 // between. Changes that are already in place are omitted.
 func TestBatch(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		for _, n := range []int{3, 4} {
@@ -130,6 +131,7 @@ func TestBatchLosesItsConnection(t *testing.T) {
 // The error names the failed change and includes its message. The later changes in the batch
 // are not made, and the journal records that.
 func TestBatchFails(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		full := errors.New("No space left on device")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -21,6 +22,7 @@ func connectClients(g *fake.Rig) {
 }
 
 func TestAClientKeepsItsOnlyMember(t *testing.T) {
+	testenv.Slow(t)
 	const stamp = "20260102T150405Z"
 	for _, p := range []plan.Procedure{
 		procedure.RemoveMember{Host: fake.Hosts[1], Stamp: stamp},
@@ -80,6 +82,7 @@ func TestWhichStopsLast(t *testing.T) {
 }
 
 func TestEnableAuthKeepsUnknownClients(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		g.GiveClientsLogin("pg")

@@ -227,6 +227,7 @@ func TestLockAfterAnAlarm(t *testing.T) {
 // A cluster can confirm reads and commit no write. A procedure that stops it locks the hosts instead, unless
 // another run holds the key. Any other procedure is refused, or takes the key once writes succeed again.
 func TestLockInAClusterThatCommitsNothing(t *testing.T) {
+	testenv.Slow(t)
 	commitNothing := func(g *fake.Rig, until time.Time) {
 		g.World.Mu.Lock()
 		defer g.World.Mu.Unlock()
@@ -310,6 +311,7 @@ func TestLockKeyIsTakenAfterALostRequest(t *testing.T) {
 
 // A run that began without a quorum has locked only the hosts. It still excludes others when the quorum is back.
 func TestHostLocksExcludeARunThatGetsTheKey(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		repair, addMember := procedure.StartMember{Hosts: fake.Hosts[1:3]}, procedure.AddMember{Host: fake.Hosts[3]}

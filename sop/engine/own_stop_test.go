@@ -149,6 +149,7 @@ func TestOwnStopIsUndoneWithoutAQuorum(t *testing.T) {
 }
 
 func TestOwnStopYieldsToAnotherRun(t *testing.T) {
+	testenv.Slow(t)
 	for want, otherRun := range map[string]func(g *fake.Rig, h string){
 		host.ErrClaimed.Error(): func(g *fake.Rig, h string) {
 			g.OnHost(h, host.Claim{Owner: "a colleague", Token: "other"})

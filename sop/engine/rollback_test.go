@@ -142,6 +142,7 @@ func TestKilledRollbackIsFinished(t *testing.T) {
 }
 
 func TestChangesThatStay(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		line    string
 		prepare func(g *fake.Rig)
@@ -354,6 +355,7 @@ func TestRollbackKeepsAFileThatWasEditedSince(t *testing.T) {
 }
 
 func TestRollbackKeepsAnUpdateOfTheMemberList(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		wantSetting(g, noGateway)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -15,6 +16,7 @@ import (
 
 // A directive excuses only a file to which it may give access, and the plan then names it.
 func TestDirectivesAndAnUnreadableKey(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ unit, excuse string }{
 		{unit: "PermissionsStartOnly=true"},
 		{unit: "ExecStartPre=-/bin/chown etcd /etc/etcd/server.key"},

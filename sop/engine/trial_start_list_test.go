@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -30,6 +31,7 @@ func (h trialCounter) Look(ctx context.Context, q host.Question) (host.Facts, er
 
 // An update of the member list needs no trial start, and does not hide an edit before or after it.
 func TestOnlyOtherEditsThanTheMemberListAreTried(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		time.Sleep(plan.HealthInterval)

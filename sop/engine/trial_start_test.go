@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -61,6 +62,7 @@ func TestFailedTrialStopsNoMember(t *testing.T) {
 }
 
 func TestAnotherMinorVersionIsTriedOnTheData(t *testing.T) {
+	testenv.Slow(t)
 	for _, staged := range []bool{true, false} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.Runs("3.5.35")
@@ -95,6 +97,7 @@ func TestAnotherMinorVersionIsTriedOnTheData(t *testing.T) {
 }
 
 func TestDamagedCopyIsNoReasonToRefuse(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Runs("3.6.16")
 		g.UpWith()

@@ -104,6 +104,7 @@ func TestStatusNamesAnInterruptedMigration(t *testing.T) {
 }
 
 func TestMemberThatIsAddedAgainGetsTheInventorysWAL(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", ""))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -47,6 +48,7 @@ func TestARunAnswersOnlyForThePatronisThatItStops(t *testing.T) {
 }
 
 func TestTheLastLinesNameAFailedReplica(t *testing.T) {
+	testenv.Slow(t)
 	inOutage(t, "its data directory is invalid", loseKeysAndQuorum, func(s site) {
 		s.silencePrimaries()
 		s.replica().Patroni.Down = true

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -15,6 +16,7 @@ import (
 )
 
 func TestARemovedHostKeepsOnlyCredentialsThatItNeeds(t *testing.T) {
+	testenv.Slow(t)
 	leaving := fake.Hosts[0]
 	remove := procedure.RemoveMember{Host: leaving, Stamp: "20260102T150405Z"}
 	for _, c := range []struct {

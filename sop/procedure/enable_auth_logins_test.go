@@ -56,6 +56,7 @@ func clientActs(op *fake.Operator) (acts []string) {
 }
 
 func TestEnableAuthGivesEachPostgresClusterItsOwnUser(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Ask("pg_etcd_password: " + newPassword)
 		s.MustAs(watchingClients(s.Rig), procedure.EnableAuth{})
@@ -68,6 +69,7 @@ func TestEnableAuthGivesEachPostgresClusterItsOwnUser(t *testing.T) {
 }
 
 func TestEnableAuthGivesClientsALogin(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
@@ -120,6 +122,7 @@ func startBelowScript(_ *fake.Rig, m *fake.Machine) {
 }
 
 func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	replica := fake.PgHosts[1]
 	for name, c := range map[string]struct {
@@ -198,6 +201,7 @@ func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
 
 // Somebody else may log in as that user, so its password is neither replaced nor tried with authentication.
 func TestEnableAuthRefusesAnotherPasswordOfAnExistingUser(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		prepare func(g *fake.Rig)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -22,6 +23,7 @@ func requireClientCerts(g *fake.Rig, withWrongPassword ...string) {
 }
 
 func TestRestoreStartsThePrimaryThroughAProtectedAPI(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := loseEtcdAfterSwitchover(g)
 		requireClientCerts(g)
@@ -62,6 +64,7 @@ func TestRebuildNeedsTheAPI(t *testing.T) {
 }
 
 func TestMembersStartWithoutTheAPI(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		requireClientCerts(g, fake.PgHosts...)

@@ -151,6 +151,7 @@ func (s site) requireOnlyAdvisesStart(text string) {
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func TestPlannedOutage(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Lead(fake.Hosts[1])
 		s.put("/pg/pg-test/failover", `{"member":"pg-test-1","scheduled_at":"2030-01-01T00:00:00+00:00"}`)
@@ -259,6 +260,7 @@ func TestHostsThatAreOffArePartOfThePlannedOutage(t *testing.T) {
 }
 
 func TestStoppedClusterOnlyAsksToBeStarted(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Must(stopCluster)
 		for _, p := range []plan.Procedure{
@@ -281,6 +283,7 @@ func TestStoppedClusterOnlyAsksToBeStarted(t *testing.T) {
 }
 
 func TestCreateClusterReplacesAStoppedClusterOnlyWithClean(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
@@ -293,6 +296,7 @@ func TestCreateClusterReplacesAStoppedClusterOnlyWithClean(t *testing.T) {
 }
 
 func TestStartClusterStartsTheMembers(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Must(stopCluster)
 		s.CutPower(s.postgresOn(syncHosts[0]))
@@ -346,6 +350,7 @@ func TestStartClusterWithoutAnInstance(t *testing.T) {
 
 // The front end observes once more after a failure, for the last lines.
 func TestRecoveryIsSeenAfterItsRun(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Must(stopCluster)
 		s.powerCycle(fake.PgHosts[1])
@@ -487,6 +492,7 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 }
 
 func TestStartClusterWithoutAStop(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		for _, p := range []plan.Procedure{stopCluster, startCluster} {
@@ -548,6 +554,7 @@ func exitAtBoot(g *fake.Rig, host string) {
 }
 
 func TestRecordOfTheStop(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first, second, third := fake.Hosts[0], fake.Hosts[1], fake.Hosts[2]
 	for name, test := range map[string]func(g *fake.Rig){
@@ -639,6 +646,7 @@ func TestStopClusterAwaitsTheEndOfAnElection(t *testing.T) {
 }
 
 func TestInterruptedStopLeadsToStartCluster(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		back := procedure.WayBackOf(stopCluster, plan.Plan{}, plan.Plan{}, s.Look())
 		require.True(s.T, back.Command.Calls("startCluster"))
@@ -703,6 +711,7 @@ func TestStartClusterReportsAnExitThatCostsTheQuorum(t *testing.T) {
 }
 
 func TestStatusNamesReplicasThatAPauseKeepsStopped(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		const finding = "pg-test is paused, and PostgreSQL is stopped on "
 		s.put("/pg/pg-test/config", `{"pause":true}`)

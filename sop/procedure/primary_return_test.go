@@ -425,6 +425,7 @@ func TestPauseWhileTheKeyIsAheadOfThePrimary(t *testing.T) {
 }
 
 func TestPausePatroni(t *testing.T) {
+	testenv.Slow(t)
 	byHand := func(name string, begin, repair func(s site)) {
 		inOutage(t, name, begin, func(s site) {
 			s.primary().StopPatroni()

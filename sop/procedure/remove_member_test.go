@@ -19,6 +19,7 @@ import (
 )
 
 func TestShrink(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 5, func(g *fake.Rig) {
 		g.UpWith()

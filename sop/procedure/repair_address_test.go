@@ -239,6 +239,7 @@ func TestRenumberingTheOnlyMember(t *testing.T) {
 }
 
 func TestRenumberingRestartsPatronis(t *testing.T) {
+	testenv.Slow(t)
 	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
 	row := func(name string, pairs []string, changePrimary func(m *fake.Machine), restarted ...string) {
 		beforeRenumbering(t, name, func(g *fake.Rig) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -76,6 +77,7 @@ func TestADecisionFitsOnOneScreen(t *testing.T) {
 }
 
 func TestARepairKeepsAScheduledSwitchover(t *testing.T) {
+	testenv.Slow(t)
 	const key = "/pg/pg-test/failover"
 	const request = `{"leader":"pg-test-2","member":"pg-test-1","scheduled_at":"2030-01-01T02:00:00+00:00"}`
 	scheduled := func(begin func(site)) func(site) {

@@ -151,6 +151,7 @@ func TestUnitThatWasLeftBehindIsRepaired(t *testing.T) {
 }
 
 func TestNewMembersGetTheWALLink(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", ""))

@@ -112,6 +112,7 @@ func TestOldPortStaysOpen(t *testing.T) {
 }
 
 func TestRolloutIsTakenBack(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()

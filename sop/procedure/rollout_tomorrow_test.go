@@ -158,6 +158,7 @@ func TestMovedWALIsLinkedAndMovesBack(t *testing.T) {
 }
 
 func TestRolloutTriesTheClientPortFirst(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithClients(3)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -70,6 +71,7 @@ func (s site) reachAfter(d time.Duration, m *fake.Machine) {
 }
 
 func TestARepairAsksADeadHostOnce(t *testing.T) {
+	testenv.Slow(t)
 	for name, dead := range map[string]func(site) *fake.Machine{"a replica": site.replica, "the primary": site.primary} {
 		afterPowerCut(t, name, func(s site) {
 			dead(s).PowerOff()
@@ -89,6 +91,7 @@ func TestARepairAsksADeadHostOnce(t *testing.T) {
 }
 
 func TestASlowHostIsWaitedFor(t *testing.T) {
+	testenv.Slow(t)
 	const lateAnswer = 15 * time.Second
 	afterPowerCut(t, "the primary's host answers while its key lasts", func(s site) {
 		s.primary().Patroni.On = false

@@ -36,6 +36,7 @@ func memberOn(g *fake.Rig, name string) *fake.MemberEntry {
 
 // An upgrade to the next minor or patch version works for every source of the new binary.
 func TestUpgrade(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name, from, to string
 		prepare        func(g *fake.Rig)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -41,6 +42,7 @@ func (s *site) mustNeedAnotherReview(hash string) {
 }
 
 func TestHashFitsOneChangeOfAPassword(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "an earlier job runs again", func(s *site) {
 		s.setsPassword("first")
 		hash := s.setsPassword("leaked")
@@ -76,6 +78,7 @@ func TestHashFitsOneChangeOfAPassword(t *testing.T) {
 }
 
 func TestKilledChangeOfAPassword(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "it does not go on to another user's", func(s *site) {
 		s.withLogins()
 		s.setsPassword(fake.Secret)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -22,6 +23,7 @@ func migrate(hosts ...string) string { return "migrate " + strings.Join(hosts, "
 
 // Each row is also carried out: its commands must work in that order, and leave no difference.
 func TestCommandsAndTheirOrder(t *testing.T) {
+	testenv.Slow(t)
 	row := func(situation, why string, arrange func(s *site), commands ...string) {
 		onSite(t, situation, func(s *site) {
 			arrange(s)
@@ -89,6 +91,7 @@ func (s *site) listsStranger(host string) {
 }
 
 func TestDifferencesInWords(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "one for each, with the hosts unless all have it", func(s *site) {
 		s.Must(procedure.AddMember{Host: d + "," + e})
 		s.wants(members(1, 2, 3), newMinor, "etcd_extra_config: {log-level: warn}")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -58,6 +59,7 @@ func randomPair(r *rand.Rand) (first, second wish) {
 }
 
 func TestRandomPairsOfInventories(t *testing.T) {
+	testenv.Slow(t)
 	var reached, refused int
 	for seed := range *pairs {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {

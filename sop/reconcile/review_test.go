@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -15,6 +16,7 @@ import (
 )
 
 func TestSiteChangesAfterTheReview(t *testing.T) {
+	testenv.Slow(t)
 	voids := func(situation string, change func(s *site)) {
 		onSite(t, situation, func(s *site) {
 			s.wants(members(1, 2, 4), slower)
@@ -118,6 +120,7 @@ func (s *site) killBefore(id plan.StepID, hash string) {
 var stride = flag.Int("stride", 83, "kill apply at every so many kill points; an odd number also varies the runner")
 
 func TestKilledRun(t *testing.T) {
+	testenv.Slow(t)
 	for name, variables := range map[string][]string{
 		"members first": {slower, "etcd_data: /srv/etcd", rootLogin},
 		"members last":  {"etcd_port: 12379", newMinor},
@@ -142,6 +145,7 @@ func TestKilledRun(t *testing.T) {
 }
 
 func TestSiteChangesAfterAKill(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "another inventory needs another review", func(s *site) {
 		s.wants(members(1, 2, 4), slower)
 		hash := s.review()

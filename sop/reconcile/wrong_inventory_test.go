@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"testing"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
@@ -10,6 +11,7 @@ import (
 // Every refusal here is that of a runner without .etcdrill.
 
 func TestOldInventory(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "from before a replacement", func(s *site) {
 		s.Must(fake.Replace(3, 4))
 		s.wants(members(1, 2, 3))
@@ -72,6 +74,7 @@ func TestRequestLimitInTheWrongUnit(t *testing.T) {
 }
 
 func TestInventoryOfAnotherSite(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "without any other difference", func(s *site) {
 		s.edit("etcd_cluster: etcd", "etcd_cluster: staging")
 		s.mustRefuse("remembered-cluster", "describe staging-1")
@@ -95,6 +98,7 @@ func TestInventoryOfAnotherSite(t *testing.T) {
 }
 
 func TestInventoryThatHasLostAPart(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, "the group of PostgreSQL", func(s *site) {
 		s.withPostgres()
 		s.groups = ""

@@ -22,6 +22,7 @@ import (
 )
 
 func TestMembersAreInASafeOrder(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		s.Lead(a)
 		s.StopEtcd(c)
@@ -65,6 +66,7 @@ func copyAndSwitch(r *runbook.Runbook) {
 }
 
 func TestBlockBeginsAgainIfItsMemberHasRun(t *testing.T) {
+	testenv.Slow(t)
 	whole := []string{"copy " + b, "switch " + b}
 	rows := map[string]struct {
 		interrupt func(s *site)
@@ -144,6 +146,7 @@ func TestBlockKeepsTheQuorum(t *testing.T) {
 }
 
 func TestRefusedContinuationStartsTheMember(t *testing.T) {
+	testenv.Slow(t)
 	rows := map[string]func(s *site, pg *fake.Postgres){
 		"a second member is down": func(s *site, _ *fake.Postgres) { s.StopEtcd(c) },
 		"the primary has moved to the host": func(s *site, pg *fake.Postgres) {
@@ -175,6 +178,7 @@ func TestRefusedContinuationStartsTheMember(t *testing.T) {
 
 // The step after Require has nothing to do in the second run, so the check has to guard a later one.
 func TestContinuedRunKeepsTheCheckOfASkippedStep(t *testing.T) {
+	testenv.Slow(t)
 	list := func(r *runbook.Runbook) {
 		r.Require(runbook.NoKeys("/ops/freeze"))
 		r.Put("/ops/busy", "yes").EveryRun()
@@ -300,6 +304,7 @@ func TestCommandWithoutAnAnswerIsUndecided(t *testing.T) {
 }
 
 func TestRebootOfASharedHostIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	rows := map[string]func(r *runbook.Runbook){
 		"alone": func(r *runbook.Runbook) { r.Reboot(b) },
 		"after a command": func(r *runbook.Runbook) {
@@ -327,6 +332,7 @@ func TestRebootOfASharedHostIsRefused(t *testing.T) {
 }
 
 func TestRebootOfADatabaseHostWithAnotherEtcdIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	host := fake.PgHosts[0]
 	rows := map[string]func(r *runbook.Runbook){
 		"alone": func(r *runbook.Runbook) { r.Reboot(host) },

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 )
 
@@ -32,6 +33,7 @@ func TestCheckPassesOverAnEmptyBlock(t *testing.T) {
 
 // The check holds when the run begins, and no longer when its turn comes.
 func TestCheckPassesOverAStepWithNothingToDo(t *testing.T) {
+	testenv.Slow(t)
 	rows := map[string]func(r *runbook.Runbook){
 		"the steps are planned together": func(*runbook.Runbook) {},
 		"the step begins a later part": func(r *runbook.Runbook) {
@@ -117,6 +119,7 @@ func TestCheckEndsWithTheStepThatMakesItFail(t *testing.T) {
 
 // The runbook's first step makes the check fail.
 func TestCheckIsRepeatedBeforeHarmfulSteps(t *testing.T) {
+	testenv.Slow(t)
 	patch := func(host string) func(*runbook.Runbook) {
 		return func(r *runbook.Runbook) {
 			r.Put(freezeKey, "")

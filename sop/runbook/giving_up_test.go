@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -47,6 +48,7 @@ func (s *site) killInBlock() {
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func TestFinallyNeedsTheArgumentsOfItsRun(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		s.killInBlock()
 		for _, resume := range []string{"", "abandon", "start-over"} {
@@ -64,6 +66,7 @@ func TestFinallyNeedsTheArgumentsOfItsRun(t *testing.T) {
 }
 
 func TestFinallyWithoutAReadableRecord(t *testing.T) {
+	testenv.Slow(t)
 	rows := map[string]func(s *site) func() *fake.Operator{
 		"damaged": func(s *site) func() *fake.Operator {
 			s.killInBlock()
@@ -124,6 +127,7 @@ func TestFinallyThatCannotBeTakenIsForgottenOnRequest(t *testing.T) {
 }
 
 func TestEndingARunAcceptsNoOtherCluster(t *testing.T) {
+	testenv.Slow(t)
 	const other = 0x1111
 	for _, resume := range []string{"", "abandon", "forget", "start-over"} {
 		onSite(t, func(s *site) {
@@ -158,6 +162,7 @@ func offeredBy(text string) (values []string) {
 }
 
 func TestAdviceWorksAfterTheSiteHasChanged(t *testing.T) {
+	testenv.Slow(t)
 	rows := map[string]struct {
 		change func(s *site)
 		offers []string
@@ -197,6 +202,7 @@ func TestAdviceWorksAfterTheSiteHasChanged(t *testing.T) {
 }
 
 func TestFullDiskOnTheAdminHostLeavesNoMemberStopped(t *testing.T) {
+	testenv.Slow(t)
 	for _, id := range []plan.StepID{plan.StepStop, "copy", "switch"} {
 		onSite(t, func(s *site) {
 			op, p := s.prepare(s.silenced("x", ""))
@@ -226,6 +232,7 @@ func TestFullDiskOnTheAdminHostLeavesNoMemberStopped(t *testing.T) {
 }
 
 func TestProceduresWaitForTheCommandOfAKilledRun(t *testing.T) {
+	testenv.Slow(t)
 	for after, p := range map[string]plan.Procedure{
 		"systemctl start": procedure.StartMember{Hosts: []string{b}},
 		"set aside":       procedure.RemoveMember{Host: b, Stamp: "20270101T000000Z"},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -44,6 +45,7 @@ func (s *site) setInInventory(variables string) {
 }
 
 func TestWrongCommandLineIsRefusedBeforeTheFirstStep(t *testing.T) {
+	testenv.Slow(t)
 	rows := map[string]string{
 		"upgrade banana":               safeguard.ValidVersion,
 		"upgrade 9.9.9":                safeguard.KnownVersion,
@@ -76,6 +78,7 @@ func TestWrongCommandLineIsRefusedBeforeTheFirstStep(t *testing.T) {
 }
 
 func TestStepThatAnEarlierOneMakesPossibleIsNamedAndRuns(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		added := fake.Hosts[3]
 		book := commands("addMember "+added, "moveLeader -to="+added, "restart")
@@ -114,6 +117,7 @@ func TestRefusalOfALaterStep(t *testing.T) {
 }
 
 func TestHashCoversTheSettingsOfALaterStep(t *testing.T) {
+	testenv.Slow(t)
 	for _, first := range []string{"moveLeader", "addMember " + fake.Hosts[3]} {
 		onSite(t, func(s *site) {
 			hashWith := func(variables string) string {
@@ -129,6 +133,7 @@ func TestHashCoversTheSettingsOfALaterStep(t *testing.T) {
 }
 
 func TestKilledRunContinuesWithItsHash(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		book := commands("addMember "+fake.Hosts[3], "reloadConfig -settings -restart")
 		s.setInInventory("etcd_election_timeout: 2000")
@@ -179,6 +184,7 @@ func TestRebootNamesWhatGoesDown(t *testing.T) {
 }
 
 func TestSwapOfAHostShowsNothingThatIsNotTrue(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		book := call{list: func(r *runbook.Runbook) {
 			r.Command("tag", c, "tag")

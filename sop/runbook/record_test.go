@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -25,6 +26,7 @@ func withArgument(r *runbook.Runbook) {
 }
 
 func TestRecordThatDoesNotFitIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	same := call{list: withArgument, args: []string{"x"}}
 	recordPath := func(s *site) string { return s.Operator().Site.StateDir().RunbookPath("book") }
 	rows := map[string]struct {
@@ -93,6 +95,7 @@ func TestOldRecordContinuesOnRequest(t *testing.T) {
 }
 
 func TestRecordOfAnotherClusterIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		s.killAt(call{list: s.twoFunctions}, "second", "began")
 		s.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
@@ -102,6 +105,7 @@ func TestRecordOfAnotherClusterIsRefused(t *testing.T) {
 }
 
 func TestTwoAdminHosts(t *testing.T) {
+	testenv.Slow(t)
 	for _, resume := range []string{"start-over", "abandon"} {
 		onSite(t, func(s *site) {
 			other := s.otherAdmin()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 )
@@ -21,6 +22,7 @@ func (s *site) expecting(hash string, cl call) error {
 }
 
 func TestHashCoversTheCodeUntilTheRunHasEnded(t *testing.T) {
+	testenv.Slow(t)
 	type list = func(r *runbook.Runbook)
 	remove := func(key string) list { return func(r *runbook.Runbook) { r.Delete(key) } }
 	finally := func(steps list) list { return func(r *runbook.Runbook) { r.Finally(func() { steps(r) }) } }

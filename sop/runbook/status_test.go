@@ -6,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestStatusNamesTheCommandThatContinues(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		status := func() string {
 			_, text := s.Status(s.Operator())

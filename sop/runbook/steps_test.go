@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -103,6 +104,7 @@ func TestMistypedAccountIsRefusedBeforeTheFirstChange(t *testing.T) {
 }
 
 func TestKeysThatComeIntoUseAreNotDeleted(t *testing.T) {
+	testenv.Slow(t)
 	rows := []struct {
 		key       string
 		lease     int64
@@ -131,6 +133,7 @@ func TestKeysThatComeIntoUseAreNotDeleted(t *testing.T) {
 }
 
 func TestLoginOfARunningPatroniIsNotDeleted(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		g.GiveClientsLogin("patroni")
@@ -283,6 +286,7 @@ func TestFinally(t *testing.T) {
 }
 
 func TestWaitFor(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		s.put("/jobs/1", "", 0)
 		list := func(r *runbook.Runbook) {

@@ -110,6 +110,7 @@ func TestCrashLoopDuringRestart(t *testing.T) {
 // A learner that exits before it writes its WAL, as on a full disk, leaves the directories
 // that etcd creates first. They do not count as foreign data.
 func TestAddAfterFullDisk(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", "        etcd_wal_dir: /wal/etcd\n"))

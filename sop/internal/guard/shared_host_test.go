@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestUpgradeOnASharedHost(t *testing.T) {
+	testenv.Slow(t)
 	const link, ownCopy = "/usr/local/bin/etcd", "/opt/other/etcd"
 	rows := map[string]struct {
 		binary    string // of the other member

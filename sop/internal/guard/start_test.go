@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
@@ -103,6 +104,7 @@ func TestDangerousSettingThatAppearsDuringARun(t *testing.T) {
 }
 
 func TestWaivableSettings(t *testing.T) {
+	testenv.Slow(t)
 	for safeguard, change := range map[string]func(*fake.Rig){
 		"fsync": func(g *fake.Rig) { g.AddSettings("unsafe-no-fsync: true", fake.Hosts[1]) },
 		"settings-readable": func(g *fake.Rig) {

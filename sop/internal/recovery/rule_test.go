@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -179,6 +180,7 @@ func chosenIn(h generatedHistory) string {
 }
 
 func TestTheChosenInstanceHasEveryRow(t *testing.T) {
+	testenv.Slow(t)
 	const histories = 10_000
 	var chosen, required int
 	var lost, stuck []uint64

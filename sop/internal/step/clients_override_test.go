@@ -139,6 +139,7 @@ func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
 // the configuration file still points to this cluster, the run refuses so that a person can
 // check.
 func TestOverrideByAnotherEtcd(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[1]]

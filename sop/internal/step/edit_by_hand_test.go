@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -30,6 +31,7 @@ func TestRefusalNamesEveryLoopbackListAndItsReplacement(t *testing.T) {
 }
 
 func TestListOfNamesFromTheHostsFileNeedsNoEditByHand(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		name := fake.PgHosts[0]

@@ -109,6 +109,7 @@ func TestInstallFromSibling(t *testing.T) {
 }
 
 func TestRestoreInstallsFromSibling(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.LoseQuorum()
@@ -134,6 +135,7 @@ func TestRestoreOnAdminHostNeedsSpace(t *testing.T) {
 // A package may install a different version than the members run. This is detected before the
 // new member is added to the cluster.
 func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Bare(fake.Hosts[3])

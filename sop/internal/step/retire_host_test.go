@@ -43,6 +43,7 @@ func TestHostThatTheFirstReleaseMasked(t *testing.T) {
 }
 
 func TestAdministratorsMaskStays(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
 		p := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
@@ -63,6 +64,7 @@ func TestRemovalSaysWhereTheDataIs(t *testing.T) {
 }
 
 func TestDataSetAsideIsNamedOnAHostThatStaysAClient(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		old := fake.Hosts[0]

@@ -130,6 +130,7 @@ func TestLongElectionTimeoutIsAWarningForPatroni(t *testing.T) {
 }
 
 func TestRunRefusesOnlyTheUnequalVariablesThatItUses(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()

@@ -191,6 +191,7 @@ func TestNewMemberTrustsTheMembersOtherCAs(t *testing.T) {
 }
 
 func TestReloadConfigAppliesTheInventorysSettings(t *testing.T) {
+	testenv.Slow(t)
 	const vars = "        etcd_election_timeout: 2000\n        etcd_extra_config:\n          max-txn-ops: 256\n          max-wals: null\n" +
 		"          peer-transport-security: {client-cert-auth: true}\n"
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {

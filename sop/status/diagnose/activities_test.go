@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 )
 
@@ -43,6 +44,7 @@ func (c *remedyCase) flatReport() (text string, needsAction bool) {
 const anyInterruption = `systemctl (stop|restart) patroni|patronictl .*(restart|reinit|failover)|pg_ctl stop|startCluster`
 
 func TestAFormerPrimaryIsNotInterrupted(t *testing.T) {
+	testenv.Slow(t)
 	row := func(name, processes string, needsAction bool, said string) {
 		t.Run(name, func(t *testing.T) {
 			inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {

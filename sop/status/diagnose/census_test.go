@@ -171,6 +171,7 @@ func TestHostWithAnUnknownKeyIsNotGivenUp(t *testing.T) {
 }
 
 func TestFailedStartIsQuotedAndNotAdvisedAgain(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		add := procedure.AddMember{Host: fake.Hosts[3]}

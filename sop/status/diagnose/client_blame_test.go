@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -132,6 +133,7 @@ func TestOtherNamespaceIsNamed(t *testing.T) {
 }
 
 func TestLoggedVerificationNamesTheCAFile(t *testing.T) {
+	testenv.Slow(t)
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		m := c.World.Machines[fake.PgHosts[1]]
 		waitsForEtcd(m)
@@ -153,6 +155,7 @@ func TestLoggedVerificationNamesTheCAFile(t *testing.T) {
 }
 
 func TestFailedRestartOfVIPManagerIsNotAdvisedAgain(t *testing.T) {
+	testenv.Slow(t)
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		c.status()
 		primary := c.World.Machines[fake.PgHosts[0]]

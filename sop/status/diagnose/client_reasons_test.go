@@ -99,6 +99,7 @@ func TestSecondCAIsOnlyAChoiceIfCertificatesCanBeIssued(t *testing.T) {
 }
 
 func TestRejectedVIPManagerIsRestartedOnlyIfItHasNothingToLose(t *testing.T) {
+	testenv.Slow(t)
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		restartsOn := func(name string) bool {
 			r, _ := c.checkedReport()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -35,6 +36,7 @@ func (c *remedyCase) requireOneItem(maxLines int) string {
 }
 
 func TestLeaderlessClusterGetsOnlyChoices(t *testing.T) {
+	testenv.Slow(t)
 	first, second := fake.PgHosts[0], fake.PgHosts[1]
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		c.Demote(pg)
@@ -67,6 +69,7 @@ func TestLeaderlessClusterGetsOnlyChoices(t *testing.T) {
 }
 
 func TestPatroniOfAnotherEtcdIsRestartedOnlyAsAReplica(t *testing.T) {
+	testenv.Slow(t)
 	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		restarts := func(name string) bool {

@@ -130,6 +130,7 @@ func TestMemberBehindAProxyMayBeEdited(t *testing.T) {
 }
 
 func TestErrorBeforeACorrectionIsNotTheCause(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		var journal string
 		c := healthyCase(g, func(_ host.Question, f *host.Facts) {

@@ -173,6 +173,7 @@ func TestUnsafeEndingNamesTheRepair(t *testing.T) {
 }
 
 func TestEndingOffersNoRefusedCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()

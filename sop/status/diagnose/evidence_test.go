@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -259,6 +260,7 @@ func TestMemberWithIntactDataIsRemovedOnlyIfItCanReturn(t *testing.T) {
 }
 
 func TestRunInProgressIsNamed(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		kill, _ := g.Hold(g.Operator(), procedure.Restart{Since: time.Now()})

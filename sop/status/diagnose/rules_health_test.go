@@ -118,6 +118,7 @@ func TestHealthSlowIsNotUnreachable(t *testing.T) {
 }
 
 func TestHealthOldBinaryIsReplaced(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, stopped := range map[string]bool{"stopped": true, "running": false} {
 		t.Run(name, func(t *testing.T) {

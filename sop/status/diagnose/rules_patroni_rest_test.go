@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
 func TestStatusSaysWhyTheRESTAPICannotBeUsed(t *testing.T) {
+	testenv.Slow(t)
 	const allIsWell = "Nothing needs action"
 	edit := func(old, edited string) func(*fake.Machine) {
 		return func(m *fake.Machine) { m.Replace(config.PatroniPath, old, edited) }

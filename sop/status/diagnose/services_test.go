@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -183,6 +184,7 @@ func TestRejectionNamesTheFileOfItsStage(t *testing.T) {
 }
 
 func TestKeysAreComparedWithTheInstances(t *testing.T) {
+	testenv.Slow(t)
 	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
 	const old = 7000000000000000001
 	for name, c := range map[string]struct {

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -54,6 +55,7 @@ func (c *remedyCase) rejoins(m *fake.Machine) {
 }
 
 func TestPostgresIsReadWherePatroniIsSilent(t *testing.T) {
+	testenv.Slow(t)
 	const copies = `mkdir -m 700 /pg/data.timeline-1 && cp -aLT /pg/data /pg/data.timeline-1`
 	const starts = " && systemctl start patroni.service"
 	row := func(name string, needsAction bool, said string, change func(c *remedyCase, former *fake.Machine)) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -14,6 +15,7 @@ import (
 )
 
 func TestSettingsThatCannotBeFollowedAreReported(t *testing.T) {
+	testenv.Slow(t)
 	name := fake.PgHosts[1]
 	for _, row := range []struct{ edited, inStatus, inRun string }{
 		{"etcd3:\n  srv: example.com", "has the setting etcd3.srv", "has the setting etcd3.srv"},
