@@ -33,18 +33,47 @@ const programWord = "etcdrill"
 // It does the same in the processes that a lab starts from this program. For any other command line it
 // returns. If a declaration is invalid, it prints the error and exits with sop.ExitUsage.
 func Register(targets ...sop.Target) {
+	registerOrExit(targets)
+	line, isOurs := customLine(os.Args[1:])
+	runIfOurs(line, isOurs, mageCommand()+" "+programWord)
+}
+
+// RegisterWithBuiltIns is Register for a magefile that also imports cmd/targets, without a namespace:
+//
+//	import (
+//		// mage:import
+//		_ "github.com/etcdrill/etcdrill/cmd/targets"
+//	)
+//
+//	func init() { cli.RegisterWithBuiltIns(ops.All...) }
+//
+// It also runs a command line that begins with a built-in target, so "mage addMember HOST -plan" is the same as
+// "etcdrill addMember HOST -plan". A line that begins with one of the magefile's own functions is left to Mage.
+func RegisterWithBuiltIns(targets ...sop.Target) {
+	registerOrExit(targets)
+	line, isOurs := customLine(os.Args[1:])
+	runIfOurs(line, isOurs || isBuiltInLine(line, askMage), mageCommand())
+	printHint(line, "", askMage)
+}
+
+func registerOrExit(targets []sop.Target) {
 	runHelper()
 	if err := register(targets); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(output.ExitUsage)
 	}
-	line, isOurs := customLine(os.Args[1:])
+}
+
+// runIfOurs runs a command line and exits, if it is for etcdrill or if etcdrill has started this process.
+// called is how advice names the program.
+func runIfOurs(line []string, isOurs bool, called string) {
 	isChild := waitsForRegister() && startedByEtcdrill()
 	if !isOurs && !isChild {
+		os.Setenv(envMagefile, called)
 		return
 	}
 	if !isChild {
-		os.Setenv(envCalled, customCommand())
+		os.Setenv(envCalled, called)
 		if timeout := os.Getenv("MAGEFILE_TIMEOUT"); timeout != "" { // Mage's -t
 			line = slices.Concat([]string{"-t=" + timeout}, line)
 		}
@@ -54,9 +83,6 @@ func Register(targets ...sop.Target) {
 }
 
 func waitsForRegister() bool { return os.Getenv(target.EnvRegisters) == "true" }
-
-// customCommand is how advice names a program with custom targets.
-func customCommand() string { return mageCommand() + " " + programWord }
 
 // customLine returns a command line without programWord, and reports whether Register has to run it.
 func customLine(args []string) (line []string, isOurs bool) {
@@ -82,28 +108,6 @@ func firstTarget(args []string) int {
 		}
 	}
 	return len(args)
-}
-
-// checkOptionsPassed refuses a call of a custom target from a Mage function, if the user has typed an option
-// for it that the call lacks. Mage would run "build patchHost HOST -plan" for real, and complain of -plan afterwards.
-func checkOptionsPassed(c command.Call, typed []string) error {
-	if _, isCustom := target.CustomNamed(c.Target); !isCustom {
-		return nil
-	}
-	t, _ := command.Find(c.Target, target.All()) // it is registered
-	followsName := false
-	for _, word := range typed[firstTarget(typed):] {
-		if !strings.HasPrefix(word, "-") {
-			followsName = followsName || strings.EqualFold(word, t.Name)
-			continue
-		}
-		if f, isKnown := command.FindFlag(t, word); (isKnown || followsName) && !c.Has(f.Name) {
-			option, _, _ := strings.Cut(word, "=")
-			return fmt.Errorf("%s was not run, because Mage does not pass %s to it: "+
-				"write %[1]s as the first and only target", t.Name, option)
-		}
-	}
-	return nil
 }
 
 func register(targets []sop.Target) error {

@@ -71,7 +71,7 @@ func TestCustomCommandLines(t *testing.T) {
 		"build drain a -plan": true, "build drain a -pln": true, "alias a --dry-run": true,
 		"-v build drain a": false, "maintain a -reboot": false, "maintain a -json": false,
 	} {
-		require.Equal(t, isRefused, checkOptionsPassed(call, strings.Fields(typed)) != nil, typed)
+		require.Equal(t, isRefused, checkOptionsPassed(command.Request{Calls: []command.Call{call}}, strings.Fields(typed)) != nil, typed)
 	}
 	require.ErrorContains(t, command.Check([]string{"backup"}, target.All()), "HOST is missing")
 }

@@ -4,12 +4,13 @@
 //
 // Main is the whole etcdrill program. A magefile calls Init first, and then Mage from each
 // of its targets. Another front end calls Init, and then Program.Run for each call that
-// command.Read finds on the command line. [Register] adds procedures of your own.
+// command.ReadTyped finds on the command line. [Register] adds procedures of your own.
 //
 // Targets and flags are declared in package command. The files here are:
 //
 //	main.go         Main and Init: from the command line to the calls
 //	imported.go     targets that a user's own magefile imports
+//	mage_lines.go   which command lines of such a magefile are for etcdrill
 //	custom*.go      Register: a user's own procedures as targets
 //	help.go         help, version and completion
 //	program.go      Run, and the table from target to function

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -22,10 +24,14 @@ import (
 // So each call runs in a child process of the same binary, which InitImported turns into the
 // etcdrill program. Labs and rehearsals start the binary in the same way.
 
-// InitImported is Init for package targets. It returns unless etcdrill started this process.
+// InitImported is Init for package targets. It returns unless etcdrill started this process, or the
+// command line asks for help in the namespace of the imported targets.
 func InitImported() {
 	runHelper()
-	if startedByEtcdrill() && !waitsForRegister() {
+	switch {
+	case !startedByEtcdrill():
+		adaptNamespacedLine()
+	case !waitsForRegister():
 		Main()
 	}
 }
@@ -101,17 +107,27 @@ func checkTyped(c command.Call, args []string) (called string, err error) {
 	return called, nil
 }
 
+// checkOptionsPassed refuses a request from a Mage function, if it lacks an option that the user has typed.
+func checkOptionsPassed(request command.Request, typed []string) error {
+	inventory := cmp.Or(request.Inventory, os.Getenv(envInventory))
+	for _, c := range request.Calls {
+		if option := command.LostOption(c, inventory, typed[firstTarget(typed):]); option != "" {
+			return fmt.Errorf("%s was not run, because Mage does not pass %s to it.\n"+
+				"Call %[1]s itself, as the first and only target. Or give your function a parameter for %[2]s, "+
+				"and pass the option to each targets.Run", c.Target, option)
+		}
+	}
+	return nil
+}
+
 // runChild runs a command line in a child process. called is how advice names the program.
 func runChild(ctx context.Context, called string, words []string) error {
-	request, err := command.Read(words, target.All())
+	request, err := command.ReadTyped(words, target.All())
 	if err != nil {
 		return exit(output.ExitUsage, err)
 	}
-	if err := checkOptionsPassed(request.Calls[0], os.Args[1:]); err != nil {
+	if err := checkOptionsPassed(request, os.Args[1:]); err != nil {
 		return exit(output.ExitUsage, err)
-	}
-	if len(target.Registered()) > 0 {
-		called = customCommand()
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -124,7 +140,10 @@ func runChild(ctx context.Context, called string, words []string) error {
 		defer stop()
 	}
 	child := exec.CommandContext(ctx, self, request.Words...)
-	child.Env = childEnvironment(called)
+	child.Env = childEnvironment(cmp.Or(os.Getenv(envMagefile), called))
+	if request.Inventory != "" {
+		child.Env = append(child.Env, envInventory+"="+request.Inventory)
+	}
 	child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	err = child.Run()

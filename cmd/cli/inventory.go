@@ -18,7 +18,7 @@ func inventoryPaths(config *inventory.Config) ([]string, error) {
 	if !set {
 		paths, err := config.Locate()
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w: name it with INVENTORY=FILE", view.ErrInventory, err)
+			return nil, fmt.Errorf("%w: %w: name it with INVENTORY=FILE or -i FILE", view.ErrInventory, err)
 		}
 		return paths, nil
 	}

@@ -41,15 +41,16 @@ func Init() { start() }
 func start() command.Request {
 	runHelper()
 	targets := target.All()
-	if asked, err := manual.Complete(os.Stdout, os.Args[1:], targets); asked {
+	if asked, err := manual.Complete(os.Stdout, os.Args[1:], offeredTargets()); asked {
 		os.Exit(ExitStatus(err))
 	}
-	request, err := command.Read(append(mageOptions(), os.Args[1:]...), targets)
+	request, err := command.ReadTyped(append(mageOptions(), os.Args[1:]...), targets)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, command.WithHelp(err, Current().called()))
 		os.Exit(output.ExitUsage)
 	}
 	os.Args = append(os.Args[:1:1], request.Words...)
+	selectInventory(request)
 	for name, value := range container.Environment() {
 		os.Setenv(name, value)
 	}
@@ -58,6 +59,13 @@ func start() command.Request {
 		Current().enterLab()
 	}
 	return request
+}
+
+// selectInventory applies -i. From then on it is INVENTORY, which child processes inherit and advice repeats.
+func selectInventory(request command.Request) {
+	if request.Inventory != "" {
+		os.Setenv(envInventory, request.Inventory)
+	}
 }
 
 // runHelper does not return if a lab started this binary as one of its own programs.

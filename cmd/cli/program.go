@@ -30,8 +30,9 @@ const (
 	envKey       = "ETCDCTL_KEY"
 	envEtcd      = "ETCDRILL_ETCD"
 	envDocker    = "DOCKER_HOST"
-	envInside    = "ETCDRILL_INSIDE" // control socket of the lab that this process runs in
-	envCalled    = "ETCDRILL_CALLED" // how the user called the process outside that lab
+	envInside    = "ETCDRILL_INSIDE"   // control socket of the lab that this process runs in
+	envCalled    = "ETCDRILL_CALLED"   // how the user called the process outside that lab
+	envMagefile  = "ETCDRILL_MAGEFILE" // how the user calls any target of a magefile that has called Register
 )
 
 // A Program is one run of etcdrill: its command line and its standard streams.

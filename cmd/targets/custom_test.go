@@ -25,15 +25,7 @@ type walkthrough struct {
 }
 
 func newWalkthrough(t *testing.T) walkthrough {
-	testenv.Slow(t)
-	testenv.NeedPrograms(t, "bash")
-	t.Parallel()
-	self, err := os.Executable()
-	require.NoError(t, err)
-	if err := embedded.Namespaces(t.Context(), self); err != nil {
-		t.Skip("NOT TESTED: the page's addresses need a lab with namespaces:", err)
-	}
-	w := walkthrough{dir: newModule(t)}
+	w := newEmptyWalkthrough(t)
 	team := filepath.Join(repository.Root(t), teamDir)
 	ops := filepath.Join(w.dir, "ops")
 	require.NoError(t, os.CopyFS(ops, os.DirFS(filepath.Join(team, "ops"))))
@@ -43,6 +35,20 @@ func newWalkthrough(t *testing.T) walkthrough {
 	copyFile(t, "testdata/mistakes.go", ops)
 	copyFile(t, "testdata/mistakes_test.go", ops)
 	copyFile(t, "testdata/calls_drain.go", w.dir)
+	return w
+}
+
+// newEmptyWalkthrough returns a module without Go files.
+func newEmptyWalkthrough(t *testing.T) walkthrough {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "bash")
+	t.Parallel()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	if err := embedded.Namespaces(t.Context(), self); err != nil {
+		t.Skip("NOT TESTED: the page's addresses need a lab with namespaces:", err)
+	}
+	w := walkthrough{dir: newModule(t)}
 	mage := runGo(t, w.dir, "tool", "-n", "mage")
 	w.env = append(os.Environ(), "CGO_ENABLED=0", "GOPROXY=off", "GOWORK=off", "INVENTORY=",
 		"GOCACHE="+runGo(t, w.dir, "env", "GOCACHE"), "XDG_CACHE_HOME="+w.dir,
@@ -89,7 +95,7 @@ func TestCustomTarget(t *testing.T) {
 	require.Regexp(t, `\n  offboardPg +deletes the keys`, out, "mage -l")
 	require.Regexp(t, `-skip\S* +hosts to leave out`, out)
 	require.Regexp(t, `cannot tell what this command does: run sh -c\s+'apt-get`, out)
-	require.Contains(t, out, " mage etcdrill patchHosts -skip=10.10.10.10 -expect=")
+	require.Contains(t, out, " mage patchHosts -skip=10.10.10.10 -expect=")
 	require.Contains(t, out, "maintain: done")
 	require.Contains(t, out, "setMotd: done")
 	require.Contains(t, out, `authentication-kept: user "pg-shop" was deleted`, "the twin had that user")
@@ -108,20 +114,20 @@ func TestCustomTarget(t *testing.T) {
 		{"mage maintain -rehearse", 3, "refused by safeguard no-freeze"},
 		{"mage maintain -plan -waive=no-freeze -reason=test", 0, "not planned until its turn comes"},
 		{"mage patchHosts", 1, `(?s)does\s+not\s+support\s+.apt-get.*etcd\s+was\s+started\s+again`},
-		{"mage etcdrill status", 0, `(?s)runbook-unfinished.* mage etcdrill patchHosts`},
-		{"mage patchHosts -resume=start-over", 1, `mage etcdrill patchHosts( +#.*)?\n`},
+		{"mage etcdrill status", 0, `(?s)runbook-unfinished.* mage patchHosts`},
+		{"mage patchHosts -resume=start-over", 1, `mage patchHosts( +#.*)?\n`},
 		{"mage patchHosts -resume=abandon", 0, "patchHosts: done"},
 		{"UPGRADE='etcdutl version' mage patchHosts -skip=10.10.10.10,10.10.10.12", 0, "10.10.10.12: done"},
 		{"mage drain 10.10.10.11", 0, "drain 10.10.10.11: done"},
 		{"mage patchHosts -skip=10.10.10.1", 2, `has\s+no\s+such\s+host`},
 		{"mage patchHosts -skip=10.10.10.10,10.10.10.11", 3, "safeguard votes"},
-		{"mage status", 0, "my own status"},
+		{"mage version", 0, "my own version"},
 		{"mage etcdrill drain --json 10.10.10.11", 0, `"procedure":"drain 10.10.10.11"`},
-		{"mage status drain 10.10.10.11", 0, "nothing to do"},
-		{"mage status drain 10.10.10.12 -plan", 2, "Mage does not pass -plan"},
+		{"mage version drain 10.10.10.11", 0, "nothing to do"},
+		{"mage version drain 10.10.10.12 -plan", 2, "Mage does not pass -plan"},
 		{"mage drain", 2, "HOST is missing"},
 		{"mage drain 10.10.10.12 -rehearse -fault=pause@handover", 2, "drain has no step handover; .*hand-over"},
-		{"mage etcd:scenario:list -match=scenarios/offboard-refused.yml", 0, "offboardPg pg-shop"},
+		{"mage version scenario:list -match=scenarios/offboard-refused.yml", 0, "offboardPg pg-shop"},
 		{"mage etcdrill help", 0, `Your own procedures +drain`},
 		{"mage etcdrill startMember 10.10.10.11", 0, "the goal is reached"},
 		{"export ETCDCTL_PASSWORD=example; mage etcdrill enableAuth", 0, "enableAuth: done"},

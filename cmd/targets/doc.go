@@ -6,8 +6,8 @@
 //	)
 //
 // Then `mage etcd:addMember 10.10.10.13 -plan` runs addMember. Without the word etcd in the
-// comment, the targets have no prefix. Mage reads such a command line itself, so it must be in
-// Mage's form: the target, its arguments, then options as -name=value.
+// comment, the targets have no prefix. That is the recommended set-up, together with
+// cli.RegisterWithBuiltIns: see docs/operating/mage.md.
 //
 // These functions are for Mage. They have a parameter for each option, so their signatures change
 // whenever a target gains one. A program calls [Run].

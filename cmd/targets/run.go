@@ -11,4 +11,7 @@ import (
 //	err := targets.Run(ctx, "snapshot", file, "-reason=nightly backup")
 //
 // If that target returns the error, Mage exits with etcdrill's exit status.
+//
+// Run refuses a call that lacks an option which the user has typed and which limits a change, such as
+// -plan, -rehearse, -expect, -notAfter or -i.
 func Run(ctx context.Context, words ...string) error { return cli.RunImported(ctx, words) }

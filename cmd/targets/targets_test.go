@@ -34,13 +34,27 @@ func TestImportIntoAnotherModule(t *testing.T) {
 		"create -clean false":                    "write -clean=false",
 		"etcd:removeMember 10.10.10.10 plan":     "did you mean -plan?",
 		"etcd:addMember 10.10.10.13 -waive=disk": "requires -reason",
+		"backup etcd.db -plan":                   "Mage does not pass -plan",
+		"etcd:snapshot list":                     `no command "snapshot list"`,
+		"etcd:switchover":                        "use moveLeader",
 	} {
 		_, errs := run(2, line)
 		require.Contains(t, errs, want, line)
 	}
 
+	for line, want := range map[string]string{
+		"etcd:status --help":       "./ops etcd:status -check -json",
+		"etcd:help spare":          "Safeguard spare",
+		"etcd:scenario:list smoke": "smoke",
+	} {
+		out, _ := run(0, line)
+		require.Contains(t, out, want, line)
+	}
+
 	inventory, _ := run(0, "etcd:lab:up")
 	t.Cleanup(func() { run(0, "etcd:lab:down") })
+	out, _ = run(0, "etcd:createCluster --plan -sudo -i "+inventory)
+	require.Contains(t, out, "INVENTORY="+strings.TrimSpace(inventory)+" ./ops etcd:createCluster -expect=")
 	env = append(env, "INVENTORY="+strings.TrimSpace(inventory))
 	out, _ = run(0, "status etcd:createCluster -plan")
 	require.Contains(t, out, " ./ops etcd:createCluster -expect=")

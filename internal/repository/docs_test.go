@@ -131,19 +131,14 @@ func valueOfKey(literal *ast.CompositeLit, key string) ast.Expr {
 
 // Every command line in a code block is one that etcdrill accepts.
 func TestPagesGiveValidCommands(t *testing.T) {
-	call := regexp.MustCompile(`(?m)^ *(?:\$ )?(?:[A-Z_]+=\S+ )*(?:(?:export \w+=|eval ")\$\()?(?:go tool mage|etcdrill) ([a-z](?:'[^'\n]*'|[^#)|>\n])*)`)
-	word := regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
-	variable := regexp.MustCompile(`"\$\w+"`)
-	checked := 0
-	for _, name := range Pages(t) {
-		for _, line := range call.FindAllStringSubmatch(codeBlocks(ReadFile(t, name)), -1) {
-			checked++
-			if err := command.Check(word.FindAllString(variable.ReplaceAllString(line[1], "1"), -1), target.All()); err != nil {
-				t.Errorf("%s: %s: %v", name, line[0], err)
-			}
+	shown := ShownCommands(t)
+	require.Greater(t, len(shown), 100, "command lines were found at all")
+	for _, c := range shown {
+		isRunbook := c.Program == "mage" && command.Line(c.Words, target.All()) == nil // the tests of cmd/targets run those
+		if err := command.Check(c.Words, target.All()); err != nil && !isRunbook {
+			t.Errorf("%s: %s %s: %v", c.Page, c.Program, strings.Join(c.Words, " "), err)
 		}
 	}
-	require.Greater(t, checked, 100, "command lines were found at all")
 }
 
 // A command in a sentence may have placeholders, or lack its arguments. So only its options are checked.
@@ -152,6 +147,9 @@ func TestSentencesGiveValidOptions(t *testing.T) {
 	for _, target := range target.All() {
 		for _, flag := range target.Flags {
 			options[target.Name] = append(options[target.Name], flag.Name)
+		}
+		if target.ReadsInventory() {
+			options[target.Name] = append(options[target.Name], "i")
 		}
 	}
 	codeSpan := regexp.MustCompile("`(?:etcdrill )?([^`\n]+)`")
@@ -175,20 +173,6 @@ func TestSentencesGiveValidOptions(t *testing.T) {
 // isGenerated is true for the pages that define the options one by one.
 func isGenerated(t *testing.T, page string) bool {
 	return strings.HasPrefix(ReadFile(t, page), "<!-- Code generated")
-}
-
-// codeBlocks returns the lines of a page that are indented, or fenced as sh.
-func codeBlocks(page string) string {
-	var b strings.Builder
-	fenced := false
-	for line := range strings.Lines(page) {
-		if strings.HasPrefix(line, "```") {
-			fenced = line == "```sh\n"
-		} else if fenced || strings.HasPrefix(line, "    ") {
-			b.WriteString(line)
-		}
-	}
-	return b.String()
 }
 
 func TestReadmeIsShort(t *testing.T) {

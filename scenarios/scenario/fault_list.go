@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -19,7 +20,7 @@ func FaultList() string {
 	var b strings.Builder
 	b.WriteString("A fault is " + faultSyntax + ",\nsuch as isolate:leader@promote+3s. Separate several with commas.\n\n")
 	fmt.Fprintf(&b, row, "NAME", "LABS", "EFFECT")
-	for _, g := range faultGroups() {
+	for _, g := range listedGroups() {
 		b.WriteString("\n" + g.title + ":\n")
 		for _, k := range g.kinds {
 			fmt.Fprintf(&b, row, strings.TrimSuffix(k.name+"="+k.value.shown, "="), k.labs(), k.help)
@@ -50,6 +51,30 @@ func FaultList() string {
 		}
 	}
 	return b.String()
+}
+
+// ownSuitesFaults test etcdrill's engine or prepare one of its scenarios. A user's procedure rarely needs them.
+var ownSuitesFaults = []string{
+	"visit", "failpoint", "stall", "second-run", "overtake", "revive-data", "late-commits", "stray-file",
+	"make-dir", "start-later", "other-id", "lose-journal", "tear-journal", "block-journal",
+	"short-log", "await-snapshot", "await-alarm", "empty-quota", "restart-clients",
+}
+
+// listedGroups is faultGroups with ownSuitesFaults in a last group.
+func listedGroups() (groups []faultGroup) {
+	last := faultGroup{title: "For etcdrill's own suites"}
+	for _, g := range faultGroups() {
+		common := faultGroup{title: g.title}
+		for _, k := range g.kinds {
+			if slices.Contains(ownSuitesFaults, k.name) {
+				last.kinds = append(last.kinds, k)
+			} else {
+				common.kinds = append(common.kinds, k)
+			}
+		}
+		groups = append(groups, common)
+	}
+	return append(groups, last)
 }
 
 func (k faultKind) labs() string {

@@ -149,6 +149,11 @@ func TestFaultList(t *testing.T) {
 	require.Regexp(t, `\npause +embedded, container +`, list)
 	require.Regexp(t, `\ndelay=100ms +embedded  +delays`, list)
 	require.Regexp(t, `\npower-loss +embedded\*  +`, list)
+	common, last, _ := strings.Cut(list, "For etcdrill's own suites:")
+	for _, name := range ownSuitesFaults {
+		require.Regexp(t, `\n`+name+`[ =]`, last)
+		require.NotRegexp(t, `\n`+name+`[ =]`, common)
+	}
 	for line := range strings.Lines(list) {
 		require.LessOrEqual(t, len(line), 81, line)
 	}

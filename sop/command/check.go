@@ -8,9 +8,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/target"
 )
 
-// Check returns the error of Read.
+// Check returns the error of ReadTyped.
 func Check(args []string, targets []target.Target) error {
-	_, err := Read(args, targets)
+	_, err := ReadTyped(args, targets)
 	return err
 }
 
@@ -26,7 +26,7 @@ func ForMage(args []string, targets []target.Target) []string {
 // Line returns a command line in canonical form, without the options before the target and
 // with the names of flags in lower case. It returns nil for an empty line, -l or -h.
 func Line(args []string, targets []target.Target) []string {
-	p := reader{rest: ForMage(args, targets), targets: targets}
+	p := reader{rest: ForMage(args, targets), targets: targets, isTyped: true}
 	given, err := p.leadingOptions()
 	if err != nil || given["l"] || given["h"] || len(p.rest) == 0 {
 		return nil

@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,17 +49,15 @@ type Request struct {
 	Words   []string
 	Timeout time.Duration // of -t; 0 is none
 	Verbose bool          // -v
+	// Inventory is the value of -i, which only ReadTyped accepts. It is not in Words.
+	Inventory string
 
 	mageHelp bool // Mage has an answer of its own to the line: it is empty, or has -l or -h
 }
 
 // Read parses a command line, without the program's name. Its errors are ErrUsage.
 func Read(args []string, targets []target.Target) (Request, error) {
-	p := reader{rest: args, targets: targets}
-	if err := p.line(); err != nil {
-		return Request{}, err
-	}
-	return p.Request, nil
+	return (&reader{rest: args, targets: targets}).request()
 }
 
 // A reader moves the words of a line from rest into a Request.
@@ -66,6 +65,14 @@ type reader struct {
 	Request
 	rest    []string
 	targets []target.Target
+	isTyped bool // see ReadTyped
+}
+
+func (p *reader) request() (Request, error) {
+	if err := p.line(); err != nil {
+		return Request{}, err
+	}
+	return p.Request, nil
 }
 
 func (p *reader) next() string {
@@ -82,7 +89,6 @@ func (p *reader) line() error {
 	if err != nil {
 		return err
 	}
-	p.Words = slices.Clone(all[:len(all)-len(p.rest)])
 	if given["version"] {
 		if len(p.rest) > 0 {
 			return wrong("--version takes no target and no argument: remove %q", p.rest[0])
@@ -125,7 +131,7 @@ func (p *reader) line() error {
 		}
 		switch err := p.call(t); {
 		case errors.As(err, new(mistypedError)):
-			return wrong("%s: %v", t.Name, err)
+			return orForeignCommand(words, wrong("%s: %v", t.Name, err))
 		case err != nil:
 			return orForeignCommand(words, callError{wrong("%s: %v\n%s", t.Name, err, usage(t)), t.Name})
 		}
@@ -150,13 +156,19 @@ func asksForHelp(words []string) bool {
 }
 
 // leadingOptions reads the options before the first target, and returns the switches that are
-// on. They are Mage's own. The flags of a target cannot be there, because Mage would take them.
+// on. They are Mage's own, and -i. The flags of a target cannot be there, because Mage would take them.
 func (p *reader) leadingOptions() (map[string]bool, error) {
 	given := map[string]bool{}
 	for p.atFlag() {
+		words := p.rest
 		word := p.next()
 		name, value, hasValue := cutFlag(word)
 		switch name {
+		case "i":
+			if err := p.inventoryOption(word); err != nil {
+				return nil, wrong("%v", err)
+			}
+			continue
 		case "help", "version":
 			if hasValue {
 				return nil, wrong("--%s takes no value", name)
@@ -179,6 +191,7 @@ func (p *reader) leadingOptions() (map[string]bool, error) {
 		default:
 			return nil, misplacedFlag(word, p.rest, p.targets)
 		}
+		p.Words = append(p.Words, words[:len(words)-len(p.rest)]...)
 	}
 	p.Verbose = given["v"]
 	return given, nil
@@ -251,6 +264,9 @@ words:
 	if len(c.Args) < len(t.Args) {
 		return fmt.Errorf("%s is missing", t.Args[len(c.Args)].Name)
 	}
+	if err := p.placeInventory(t, set); err != nil {
+		return err
+	}
 	for _, f := range t.Flags {
 		switch {
 		case f.Beside == "" || !c.Has(f.Name) || c.Has(f.Beside):
@@ -271,9 +287,15 @@ func (p *reader) canFollow(word string) bool {
 	return slices.ContainsFunc(p.targets, func(t target.Target) bool { return !t.Alone && strings.EqualFold(t.Name, word) })
 }
 
+// A flagSetter checks a flag, and adds it to the call that is being read.
+type flagSetter func(f target.Flag, value string, hasValue bool) error
+
 // flag reads one flag with its value, and passes them to set.
-func (p *reader) flag(t target.Target, set func(f target.Flag, value string, hasValue bool) error) error {
+func (p *reader) flag(t target.Target, set flagSetter) error {
 	word := p.next()
+	if name, _, _ := cutFlag(word); name == "i" {
+		return p.inventoryOption(word)
+	}
 	f, ok := FindFlag(t, word)
 	if !ok {
 		return unknownFlag(t, word, p.targets)
@@ -329,6 +351,8 @@ func checkArgument(t target.Target, i int, value string) error {
 		return fmt.Errorf("%s is empty", t.Args[i].Name)
 	case strings.ContainsFunc(value, unicode.IsControl):
 		return fmt.Errorf("%s %q contains a control character", t.Args[i].Name, value)
+	case t.Args[i].Name == "FILE" && isSubcommand(t, value):
+		return mistypedError{fmt.Errorf("%q reads as a subcommand, and %s has none: for a file of that name, write ./%[1]s", value, t.Name)}
 	}
 	return checkAddresses(t.Args[i].Name, value)
 }
@@ -348,6 +372,9 @@ func unexpected(t target.Target, word string) error {
 	}
 	if t.TakesList() {
 		return fmt.Errorf("unexpected argument %q: separate %s with commas, without spaces", word, t.Args[len(t.Args)-1].Name)
+	}
+	if t.ReadsInventory() && slices.Contains([]string{".yml", ".yaml", ".ini"}, path.Ext(word)) {
+		return fmt.Errorf("unexpected argument %q: %s", word, target.InventoryAdvice)
 	}
 	return fmt.Errorf("unexpected argument %q", word)
 }

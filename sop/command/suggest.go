@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/target"
 )
 
-// Users bring habits from etcdctl and Ansible. Those command lines are refused, because their
+// Users bring habits from etcdctl, Ansible and kubectl. Those command lines are refused, because their
 // meaning is not exactly ours, and the error says what to type instead.
 
 // foreignCommands maps the first words of such a line to our command.
@@ -24,11 +24,54 @@ var foreignCommands = map[string]string{
 	"endpoint health":  "status -check",
 	"snapshot save":    "snapshot FILE",
 	"snapshot restore": "restore FILE",
+	"snapshot list":    "status",
+	"snapshot ls":      "status",
+	"snapshot status":  "snapshot FILE -prove",
+	"plan":             "apply -plan",
+	"diff":             "apply -plan",
+	"switchover":       "moveLeader",
+	"failover":         "moveLeader",
 	"auth enable":      "enableAuth",
 	"promote":          "addMember HOST",
 	"backup":           "snapshot FILE",
 	"compaction":       "compact",
 	"downgrade":        "upgrade VERSION -downgrade",
+}
+
+// foreignRemarks complete the advice where our command does only a part of what the user may want.
+var foreignRemarks = map[string]string{
+	"snapshot list": ", which shows the newest backup, or list the backups' directory with ls",
+	"snapshot ls":   ", which shows the newest backup, or list the backups' directory with ls",
+	"plan":          ", or add -plan to a procedure",
+	"diff":          ", which compares the inventory with the cluster",
+	"switchover":    " for etcd's leader, or patronictl switchover for PostgreSQL's primary",
+	"failover":      " for etcd's leader, or patronictl failover for PostgreSQL's primary",
+}
+
+// subcommands are words that follow a command in other tools.
+var subcommands = []string{
+	"add", "all", "check", "clean", "cleanup", "create", "delete", "describe", "diff", "dry-run", "get", "help", "history",
+	"info", "inspect", "list", "load", "ls", "new", "plan", "prove", "prune", "purge", "rehearse", "remove", "restore",
+	"rm", "run", "save", "show", "status", "take", "verify",
+}
+
+// isSubcommand reports whether the argument of a built-in target is more likely a subcommand than the name of a file.
+func isSubcommand(t target.Target, word string) bool {
+	_, isCustom := target.CustomNamed(t.Name)
+	return !isCustom && slices.Contains(subcommands, strings.ToLower(word))
+}
+
+// Hint returns the error for words that begin with a command of another tool, or with a misspelt target. For all others
+// it is nil, because they may be a command of the user's own.
+func Hint(words []string, targets []target.Target) error {
+	if _, err := (&reader{rest: words, targets: targets}).target(); err == nil {
+		return nil
+	}
+	var misspelt error
+	if likely := misspeltTarget(words[0], targets); len(likely) > 0 {
+		misspelt = wrong("unknown target %q: did you mean %s?", words[0], likely[0])
+	}
+	return orForeignCommand(words, misspelt)
 }
 
 // orForeignCommand returns err, or a better error if the words begin with a foreign command.
@@ -39,7 +82,7 @@ func orForeignCommand(words []string, err error) error {
 	for n := range min(2, len(words)) {
 		typed := strings.Join(words[:n+1], " ")
 		if ours, ok := foreignCommands[typed]; ok {
-			return wrong("etcdrill has no command %q: use %s", typed, ours)
+			return wrong("etcdrill has no command %q: use %s%s", typed, ours, foreignRemarks[typed])
 		}
 	}
 	return err
@@ -53,29 +96,32 @@ func misplacedRehearsal(procedure []string) error {
 
 const inventoryAdvice = target.InventoryAdvice
 
+// foreignDryRuns are the options with which other tools change nothing.
+var foreignDryRuns = []string{"check", "C", "diff", "n", "noop"}
+
 // foreignOption returns the advice for an option of another tool, or "" if t has no equivalent.
 func foreignOption(t target.Target, name string) string {
 	is := func(names ...string) bool { return slices.Contains(names, name) }
 	switch {
-	case is("i", "inventory", "inventory-file") && has(t, "name") && !has(t, "inventory"):
-		return "to choose the lab, use -name"
-	case is("i", "inventory", "inventory-file") && (t.Site || !has(t, "inventory")):
+	case is("inventory", "inventory-file"):
+		return inventoryOptionAdvice(t)
+	case is("f", "file", "filename") && slices.Contains(t.ArgNames(), "FILE"):
+		return "write the file after the target, without an option"
+	case is("f", "file", "filename") && t.ReadsInventory():
 		return inventoryAdvice
-	case is("i", "inventory-file"):
-		return "use -inventory"
 	case is("endpoints") && t.Site:
 		return "the endpoints come from the inventory; " + inventoryAdvice
 	case is("user", "password") && t.Site:
 		return "set ETCDCTL_USER and ETCDCTL_PASSWORD in the environment"
 	case is("cacert", "cert", "key") && t.Site:
 		return "set ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY in the environment"
-	case is("check", "C", "diff", "n") && has(t, "plan"):
+	case is(foreignDryRuns...) && has(t, "plan"):
 		return "for a dry run, use -plan"
 	case is("o", "output", "w", "write-out") && has(t, "json"):
 		return "for JSON output, use -json"
 	case is("y", "yes") && has(t, "confirm"):
 		return "use -confirm=CODE, with the code that -plan -sudo prints"
-	case is("f", "force") && has(t, "waive"):
+	case is("force") && has(t, "waive"):
 		return "skip a safeguard by its name, with -waive=NAME -reason=TEXT"
 	case is("K") && has(t, "askBecomePass"):
 		return "use -askBecomePass"

@@ -15,15 +15,22 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		"member list -w table":              `etcdrill has no command "member list": use status`,
 		"snapshot restore x.db":             `etcdrill has no command "snapshot restore": use restore FILE`,
 		"backup x.db":                       `etcdrill has no command "backup": use snapshot FILE`,
+		"plan":                              `etcdrill has no command "plan": use apply -plan, or add -plan to a procedure`,
+		"diff -f x.yml":                     `etcdrill has no command "diff": use apply -plan, which compares the inventory with the cluster`,
+		"switchover":                        `etcdrill has no command "switchover": use moveLeader for etcd's leader, or patronictl switchover for PostgreSQL's primary`,
+		"apply -f x.yml":                    `apply: unknown option "-f": ` + inventoryAdvice,
+		"apply x.yml":                       `apply: unexpected argument "x.yml": ` + inventoryAdvice,
+		"restore -f x.db":                   `restore: unknown option "-f": write the file after the target, without an option`,
+		"lab:up --inventory-file x.yml":     `lab:up: unknown option "--inventory-file": use -inventory`,
+		"snapshot save":                     `etcdrill has no command "snapshot save": use snapshot FILE`,
+		"snapshot list":                     `etcdrill has no command "snapshot list": use status, which shows the newest backup, or list the backups' directory with ls`,
+		"snapshot -json Prune":              `snapshot: "Prune" reads as a subcommand, and snapshot has none: for a file of that name, write ./Prune`,
+		"capture help":                      `capture: "help" reads as a subcommand, and capture has none: for a file of that name, write ./help`,
 		"member":                            `unknown target "member": use one of addMember, startMember, stopMember, repairMember`,
 		"remove h":                          `unknown target "remove": did you mean removeMember?`,
-		"-i x.yml status":                   `unknown option "-i": ` + inventoryAdvice,
-		"-i x.yml lab up":                   `unknown option "-i": use -inventory`,
 		"--dry-run addMember h":             `option "--dry-run" is before the target: write the target first, then its options`,
 		"status --inventory=x.yml":          `status: unknown option "--inventory": ` + inventoryAdvice,
-		"addMember h -i x.yml":              `addMember: unknown option "-i": ` + inventoryAdvice,
 		"addMember h --inventory x.yml":     `addMember: -inventory=x.yml: use one of edit, patch, none; ` + inventoryAdvice,
-		"lab:up -i x.yml":                   `lab:up: unknown option "-i": use -inventory`,
 		"addMember h --check":               `addMember: unknown option "--check": for a dry run, use -plan`,
 		"status -w json":                    `status: unknown option "-w": for JSON output, use -json`,
 		"destroyCluster -y":                 `destroyCluster: unknown option "-y": use -confirm=CODE, with the code that -plan -sudo prints`,
@@ -40,7 +47,9 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		require.Equal(t, want, first, line)
 	}
-	require.NoError(t, Check([]string{"snapshot", "save"}, target.All()), "save is the name of a file")
+	for _, file := range []string{"./list", "list.db", "list/", "nightly"} {
+		require.NoError(t, Check([]string{"snapshot", file}, target.All()))
+	}
 }
 
 func TestRehearseBesideAProcedure(t *testing.T) {

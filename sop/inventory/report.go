@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 )
 
 // A Report is what an inventory says of one group, with the origin of each value.
@@ -173,24 +172,25 @@ func (r Report) Text() string {
 		hosts        []ReportHost
 	}{{"members", strconv.Itoa(len(r.Members)), r.Members}, {"clients", r.countClients(), r.Clients}} {
 		fmt.Fprintf(&b, "\n%s: %s\n", section.title, section.count)
-		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+		var rows []reportRow
 		variables := func(vars map[string]ReportValue, show func(string) bool) {
 			for _, name := range slices.Sorted(maps.Keys(vars)) {
 				if x := vars[name]; show(name) {
-					fmt.Fprintf(w, "    %s\t%s\t%s\n", name, x, at(x.File, x.Line))
+					rows = append(rows, reportRow{"    " + name, x.String(), at(x.File, x.Line)})
 				}
 			}
 		}
 		common := commonVariables(section.hosts)
 		for _, h := range section.hosts {
-			fmt.Fprintf(w, "  %s\t%s\t%s\n", h.Host, strings.TrimSpace(h.Name+" ("+strings.Join(h.Roles, ", ")+")"), at(h.File, h.Line))
+			roles := strings.TrimSpace(h.Name + " (" + strings.Join(h.Roles, ", ") + ")")
+			rows = append(rows, reportRow{"  " + h.Host, roles, at(h.File, h.Line)})
 			variables(h.Variables, func(name string) bool { _, shared := common[name]; return !shared })
 		}
 		if len(common) > 0 {
-			fmt.Fprintf(w, "  all %s\t\t\n", section.title)
+			rows = append(rows, reportRow{name: "  all " + section.title})
 			variables(common, func(string) bool { return true })
 		}
-		_ = w.Flush() // a Builder does not fail
+		writeRows(&b, rows)
 	}
 	b.WriteString("\n")
 	for _, section := range []struct {

@@ -13,7 +13,7 @@ import (
 const hostHelp = "inventory name of the host"
 
 // InventoryAdvice is for a user who expects an option that names the inventory.
-const InventoryAdvice = "to choose the inventory, set INVENTORY=FILE in the environment"
+const InventoryAdvice = "to choose the inventory, use -i FILE, or set INVENTORY=FILE in the environment"
 
 // procedureFlags returns a target's own flags, followed by those of every procedure.
 func procedureFlags(own ...Flag) []Flag {

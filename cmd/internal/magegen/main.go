@@ -63,9 +63,6 @@ import (
 func init() { cli.InitImported() }
 `
 
-// notImportable are about etcdrill itself, and most magefiles have their own of these names.
-var notImportable = []string{"test", "lint", "check", "bench", "help", "version", "completion"}
-
 func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: magegen REPOSITORY")
@@ -85,7 +82,7 @@ func main() {
 func generate() (map[string][]byte, error) {
 	all := target.All()
 	magefile, err1 := functions(magefileHeader, "Mage", all)
-	some := slices.DeleteFunc(slices.Clone(all), func(t target.Target) bool { return slices.Contains(notImportable, t.Name) })
+	some := slices.DeleteFunc(slices.Clone(all), func(t target.Target) bool { return !t.IsImportable() })
 	importable, err2 := functions(importableHeader, "MageImported", some)
 	names, err3 := adviceNames(all)
 	return map[string][]byte{

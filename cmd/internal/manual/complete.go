@@ -57,6 +57,9 @@ func Complete(w io.Writer, args []string, targets []target.Target) (asked bool, 
 // candidates returns what a word may become, each with its description after a tab, and
 // whether it may be the name of a file.
 func candidates(targets []target.Target, before []string, word string) (found []string, files bool) {
+	if len(before) > 0 && before[len(before)-1] == "-i" {
+		return nil, true
+	}
 	line := command.Line(before, targets)
 	if line == nil {
 		return targetNames(targets, word), false

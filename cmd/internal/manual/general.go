@@ -1,6 +1,6 @@
 package manual
 
-const introduction = "`etcdrill addMember 10.10.10.13` and, in the source tree, `go tool mage addMember 10.10.10.13` do the same. " +
+const introduction = "`etcdrill addMember 10.10.10.13` and, with Mage, `mage addMember 10.10.10.13` do the same. " +
 	"Every procedure is idempotent: after an interruption or a failure, run the same command again. " +
 	"It skips what is already done, and exits with 0 if nothing is left to do."
 
@@ -16,10 +16,12 @@ var spellings = []row{
 const ambiguities = "The whole line is checked before anything runs, and an error in it gives exit status 2. " +
 	"A boolean option takes a value only with `=`: `-clean false` is refused, and `-clean=false` turns it off. " +
 	"An option cannot be given twice, and one command line runs only one procedure. " +
-	"For common commands and options of etcdctl and Ansible, such as `member remove` or `-i FILE`, the error names the equivalent."
+	"For common commands and options of etcdctl, Ansible and kubectl, such as `member remove` or `--check`, the error names the equivalent. " +
+	"A word such as `list` or `save` is not accepted as a FILE: write `./list`."
 
 var leadingOptions = []row{
 	{"-h [TARGET]", "print help"},
+	{"-i FILE", "the inventory, in place of `INVENTORY`. It may also follow the target, and with Mage it must"},
 	{"-l", "list all targets"},
 	{"--version", "print the version"},
 	{"-t DURATION", "timeout: stop after this time, with exit status 1"},
@@ -31,7 +33,7 @@ const throughMage = "Options in front of the target go to Mage, not to etcdrill.
 	"Mage's `-t` ends the process at once, whereas `etcdrill -t` first waits for the change in progress."
 
 var environment = []row{
-	{"INVENTORY", "the inventory, a file or a directory. By default the one in `ansible.cfg`, else `./pigsty.yml`, else `~/pigsty/pigsty.yml`. " +
+	{"INVENTORY", "the inventory, a file or a directory; `-i FILE` overrides it. By default the one in `ansible.cfg`, else `./pigsty.yml`, else `~/pigsty/pigsty.yml`. " +
 		"An empty value is refused. Otherwise a failed `INVENTORY=$(etcdrill lab:up)` would select your production inventory"},
 	{"CLUSTER", "the inventory's group of etcd hosts. By default the group `etcd`, else the only one"},
 	{"ETCDCTL_USER, ETCDCTL_PASSWORD", "the login, if etcd's authentication is enabled. By default `root` with `etcd_root_password`. " +

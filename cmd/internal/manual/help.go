@@ -128,6 +128,9 @@ func targetHelp(t target.Target, called string) string {
 	h.section("Examples", examples(t, called)...)
 	h.table("Arguments", arguments(t))
 	own, common := options(t)
+	if t.ReadsInventory() {
+		common = append(common, row{"-i FILE", "the inventory; by default INVENTORY"})
+	}
 	h.table("Options", own)
 	h.table("Common options", common)
 	if see := t.See; see != "" {

@@ -115,6 +115,8 @@ func TestCompletion(t *testing.T) {
 		"createCluster -clean=f":           {"false", noFiles},
 		"createCluster -clean ":            {noFiles},
 		"lab up --inventory ":              {files},
+		"status -i ":                       {files},
+		"-i x.yml addM":                    {"addMember", noFiles},
 		"restore ":                         {files},
 		"addMember h -rehearse -snapshot=": {files},
 	} {

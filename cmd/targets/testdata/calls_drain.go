@@ -6,12 +6,11 @@ import (
 	"context"
 	"fmt"
 
-	// mage:import etcd
 	"github.com/etcdrill/etcdrill/cmd/targets"
 )
 
-// Status has the name of an etcdrill target.
-func Status() { fmt.Println("my own status") }
+// Version has the name of an etcdrill target that is not imported.
+func Version() { fmt.Println("my own version") }
 
 // Drain stops a member.
 func Drain(ctx context.Context, host string) error { return targets.Run(ctx, "drain", host) }

@@ -5,6 +5,9 @@ package main
 import (
 	"example.com/team/ops"
 	"github.com/etcdrill/etcdrill/cmd/cli"
+
+	// mage:import
+	_ "github.com/etcdrill/etcdrill/cmd/targets"
 )
 
-func init() { cli.Register(ops.All...) }
+func init() { cli.RegisterWithBuiltIns(ops.All...) }
