@@ -39,7 +39,8 @@ func Steps(t *testing.T) (steps []Step) {
 func wordsByLine(t *testing.T, name string) (lines [][]string) {
 	t.Helper()
 	for line := range strings.Lines(ReadFile(t, name)) {
-		if words := strings.Fields(line); len(words) > 0 && !strings.HasPrefix(line, "#") {
+		withoutComment, _, _ := strings.Cut(line, "#")
+		if words := strings.Fields(withoutComment); len(words) > 0 {
 			lines = append(lines, words)
 		}
 	}
