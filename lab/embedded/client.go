@@ -241,13 +241,14 @@ func (h *remote) Look(ctx context.Context, q host.Question) (host.Facts, error) 
 
 func (h *remote) Do(ctx context.Context, a host.Act) error {
 	if command, ok := a.(host.Command); ok && labcommand.Run != nil {
-		return labcommand.Run(ctx, h.lab.socket, h.name, command.Args)
+		return h.runCommand(ctx, command)
 	}
 	body, err := host.Marshal(a)
 	if err != nil {
 		return err
 	}
-	_, err = h.lab.ask(ctx, request{Op: opDo, At: h.name, Act: body, Console: h.isConsole})
+	token := host.RequiredToken(ctx, h.name)
+	_, err = h.lab.ask(ctx, request{Op: opDo, At: h.name, Act: body, Token: token, Console: h.isConsole})
 	switch {
 	case errors.Is(err, errNotHeard):
 		return fmt.Errorf("%w: %s on %s: %w", host.ErrUnknown, a, h.name, err)
@@ -255,6 +256,20 @@ func (h *remote) Do(ctx context.Context, a host.Act) error {
 		return fmt.Errorf("%w: %s: %w", host.ErrUnreachable, h.name, err)
 	}
 	return err
+}
+
+// runCommand checks the token itself, because the supervisor does not get the command as an action.
+func (h *remote) runCommand(ctx context.Context, command host.Command) error {
+	if token := host.RequiredToken(ctx, h.name); token != "" {
+		facts, err := h.Look(ctx, host.Question{Files: []string{host.LockPath}})
+		if err != nil {
+			return err
+		}
+		if err := host.ParseClaim(facts.Files[host.LockPath].Content).CheckToken(token); err != nil {
+			return &host.Failure{Host: h.name, Act: command.String(), Err: err}
+		}
+	}
+	return labcommand.Run(ctx, h.lab.socket, h.name, command.Args)
 }
 
 func (h *remote) Fetch(ctx context.Context, path string, w io.Writer) error {

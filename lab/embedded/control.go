@@ -50,6 +50,7 @@ type request struct {
 	To       string          `json:",omitempty"`
 	Question *host.Question  `json:",omitempty"`
 	Act      json.RawMessage `json:",omitempty"`
+	Token    string          `json:",omitempty"` // do: see host.RequireToken
 	Path     string          `json:",omitempty"` // the program to execute or the file to fetch
 	Argv     []string        `json:",omitempty"`
 	Env      []string        `json:",omitempty"`
@@ -179,6 +180,7 @@ var errorKinds = map[string]error{
 	"unreachable": host.ErrUnreachable,
 	"unknown":     host.ErrUnknown,
 	"claimed":     host.ErrClaimed,
+	"unclaimed":   host.ErrUnclaimed,
 	"no-host":     ErrNoHost,
 	"off":         ErrPoweredOff,
 	"not-exist":   os.ErrNotExist,

@@ -397,6 +397,8 @@ func TestHostLooksAndDoes(t *testing.T) {
 	require.FileExists(t, filepath.Join(lab.Root("10.10.10.12"), "etc/etcd/etcd.conf"))
 
 	require.NoError(t, h.Do(ctx, host.Claim{Owner: "one", Token: "1"}))
+	err = h.Do(host.RequireToken(ctx, "2", h.Name()), host.RemoveFile{Path: host.LockPath})
+	require.ErrorIs(t, err, host.ErrClaimed)
 	err = h.Do(ctx, host.Claim{Owner: "two", Token: "2"})
 	require.ErrorIs(t, err, host.ErrClaimed)
 	require.ErrorContains(t, err, "one")

@@ -106,7 +106,7 @@ func (s *supervisor) do(ctx context.Context, r request) error {
 	result := make(chan error, 1)
 	go func() {
 		defer cancel()
-		result <- n.guest.Do(ctx, act)
+		result <- n.guest.Do(host.RequireToken(ctx, r.Token, n.name), act)
 	}()
 	select {
 	case err = <-result:

@@ -134,6 +134,9 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 		r.changed.Store(true)
 	}
 	r.killPoint(rec, journal.Recorded)
+	if err := r.checkLockAgain(ctx, s.Act); err != nil {
+		return plan.Rejected, cmp.Or(r.record(journal.RecordWithState(rec, journal.Answered, observe.Explain(err), 0)), err)
+	}
 	began := r.observer.Now()
 	timeout := r.observer.Deadlines[traits.Timeout]
 	if traits.IsOpaque {
@@ -154,7 +157,7 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 	if harmless, ok := errors.AsType[harmlessFailure](err); ok {
 		err = r.warn(harmless.Error())
 	}
-	outcome := traits.ClassifyError(err)
+	outcome := outcomeOf(s.Act, err)
 	if err != nil {
 		answer = strings.TrimSpace(answer + " " + observe.Explain(err))
 	}

@@ -199,13 +199,11 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 		acts = append(acts, s.Act)
 	}
 	began := r.observer.Now()
-	own, done := r.actionContext(ctx, time.Duration(len(acts))*r.observer.Deadlines[plan.Acting])
-	made, err := executeAll(own, r.observer, r.certRule(), acts, v)
-	done()
+	made, err := r.sendBatch(ctx, acts, v)
 	r.actedAt = r.observer.Now()
 	outcome := plan.Applied
 	if err != nil {
-		outcome = plan.TraitsOfAction(acts[made]).ClassifyError(err)
+		outcome = outcomeOf(acts[made], err)
 	}
 	for i := range acts {
 		rec := all[i].rec
@@ -224,4 +222,18 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 		r.killPoint(rec, journal.Answered)
 	}
 	return made, outcome, err
+}
+
+// sendBatch returns how many actions were applied.
+func (r *run) sendBatch(ctx context.Context, acts []plan.Act, v view.View) (made int, err error) {
+	if err := r.checkLockAgain(ctx, acts[0]); err != nil {
+		return 0, unsentError{err}
+	}
+	own, done := r.actionContext(ctx, time.Duration(len(acts))*r.observer.Deadlines[plan.Acting])
+	defer done()
+	err = r.sendWithToken(own, acts[0], func(ctx context.Context) (err error) {
+		made, err = executeAll(ctx, r.observer, r.certRule(), acts, v)
+		return err
+	})
+	return made, err
 }

@@ -149,21 +149,26 @@ func (r *run) requireWithCurrentMembers(ctx context.Context, steps []numberedSte
 	return r.require(ctx, s.Needs, s.Host)
 }
 
+// checkLock checks the lock once for a batch, whose actions are all on one host.
 func (r *run) checkLock(ctx context.Context, steps []numberedStep) error {
+	return r.checkLockFor(ctx, steps[0].Act)
+}
+
+func (r *run) checkLockFor(ctx context.Context, a plan.Act) error {
+	r.lockCheckedAt = r.observer.Now()
 	if r.isRollback() {
-		name := steps[0].Host
-		c, err := changeOn(r.observer, name)
+		c, err := changeOn(r.observer, r.undoneHost)
 		if err != nil {
 			return err
 		}
-		if isDownForChange(r.view, name, c) {
-			return r.locker().checkOrClaim(ctx, r.view, name)
+		if isDownForChange(r.view, r.undoneHost, c) {
+			return r.locker().checkOrClaim(ctx, r.view, r.undoneHost)
 		}
 	}
-	if r.plan.NoCluster || r.plan.ReadOnly {
+	if r.plan.ReadOnly {
 		return nil
 	}
-	return r.locker().checkHeld(ctx, r.view)
+	return r.locker().checkHeld(ctx, r.plan, r.view, a)
 }
 
 func (r *run) noteForPostgresWatch(_ context.Context, a plan.Act) error {

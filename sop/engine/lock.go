@@ -61,7 +61,8 @@ type lockScope struct {
 // hostsToClaim returns the hosts that a lock on the hosts covers.
 func (where lockScope) hostsToClaim(v view.View) (names []string) {
 	for _, hv := range v.Hosts {
-		if _, wanted := v.Wanted.Host(hv.Name); (wanted || slices.Contains(where.subjects, hv.Name)) && hv.Reachable() {
+		isCovered := isLockedByEveryRun(v, hv.Name) || slices.Contains(where.subjects, hv.Name)
+		if isCovered && hv.Reachable() {
 			names = append(names, hv.Name)
 		}
 	}
@@ -112,6 +113,7 @@ func (lk locker) acquireParts(ctx context.Context, v view.View, procedure string
 		err = goOnWithoutLease(l, v, where)
 	}
 	if err == nil {
+		l.Hosts.MarkChecked(s.Now())
 		err = lockHosts(ctx, s, l, v, l.Self.Claims)
 	}
 	if err == nil && l.Lease == 0 && v.Linear && v.Votes().HasQuorum() {
@@ -173,8 +175,9 @@ func releaseLockParts(ctx context.Context, s *observe.Observer, l *observe.RunLo
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer stop()
 	var wg sync.WaitGroup
-	kept := make([]bool, len(l.LockedHosts))
-	for i, name := range l.LockedHosts {
+	locked := l.Hosts.Requested()
+	kept := make([]bool, len(locked))
+	for i, name := range locked {
 		if h := s.OpenHost(name); h != nil {
 			wg.Go(func() { kept[i] = h.Do(ctx, host.Release{Token: claimToken(l.Self)}) != nil })
 		}

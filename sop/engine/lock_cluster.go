@@ -145,9 +145,11 @@ func keepLeaseAlive(s *observe.Observer, l *observe.RunLock) {
 	go func() {
 		defer close(l.Done)
 		for {
+			l.WasSuspended(s.Now())
 			if wait.Sleep(ctx, plan.LockTTL/5) != nil {
 				return
 			}
+			l.WasSuspended(s.Now())
 			if err := renewLease(ctx, s, l.Lease); errors.Is(err, rpctypes.ErrLeaseNotFound) {
 				l.MarkLost(err)
 				return

@@ -55,7 +55,7 @@ func TestTakeLock(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, []string{A, B, C}, r.observer.Run().Lock.Load().LockedHosts)
+			require.Equal(t, []string{A, B, C}, r.observer.Run().Lock.Load().Hosts.Requested())
 		})
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/internal/parallel"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -99,55 +99,57 @@ func writeHolder(f *os.File, self observe.Holder) error {
 	return nil
 }
 
-// claimHost adds a host to a lock that is held. The lock file names it first, so that the next run
-// releases it if this one is killed.
-func claimHost(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, name string) error {
-	l.Self.Claims = append(l.Self.Claims, name)
-	if err := writeHolder(l.File, l.Self); err != nil {
-		return err
-	}
-	return lockHosts(ctx, s, l, v, []string{name})
-}
-
 // unlockStaleHosts releases the host locks that a killed run left behind, except on hosts that are
 // about to be locked again. A lock on an unreachable host ends at that host's next boot.
 func unlockStaleHosts(ctx context.Context, s *observe.Observer, v view.View, former observe.Holder, except []string) {
-	for _, name := range former.Claims {
+	_ = parallel.Each(former.Claims, func(name string) error { // a refusal says how to remove a lock that stays
 		h, err := s.HostConn(v.Spec(name))
 		if err != nil || slices.Contains(except, name) {
-			continue
+			return err
 		}
 		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
-		_ = h.Do(ctx, host.Release{Token: claimToken(former)})
-		stop()
-	}
+		defer stop()
+		return h.Do(ctx, host.Release{Token: claimToken(former)})
+	})
 }
 
-// checkHostsUnlocked refuses a run that has only the key, if v shows that another run has locked a host. That run
-// could not get the key when it began, and the cluster has recovered since.
-func (lk locker) checkHostsUnlocked(pl plan.Plan, v view.View) error {
+// settleOtherLocks deals with the locks of other runs that v shows on hosts.
+//
+// One on a member's host refuses a run that has only the key: the other run could not get the key when it began,
+// and the cluster has recovered since. A run that finishes a repair replaces it instead. A lock on any other host
+// decides nothing, and only fences its run. It is replaced by a run that has the members' hosts.
+func (lk locker) settleOtherLocks(ctx context.Context, pl plan.Plan, v view.View) error {
 	l := lk.observer.Run().Lock.Load()
-	if !l.IsOnlyInCluster() || finishesRepair(pl) {
-		return nil
-	}
-	var locked []string
+	mayReplaceAny := l.Lease != 0 && finishesRepair(pl)
+	var inTheWay, replaced, tokens []string
 	var holder string
 	for _, h := range v.Hosts {
-		if c := claimIn(h.Facts); c.Token != "" && c.Token != claimToken(l.Self) {
-			locked, holder = append(locked, h.Name), c.Owner
+		c := claimIn(h.Facts)
+		decides := isLockedByEveryRun(v, h.Name) || slices.Contains(pl.Subjects, h.Name)
+		switch {
+		case c.Token == "", c.Token == claimToken(l.Self):
+		case decides && !mayReplaceAny:
+			inTheWay = append(inTheWay, h.Name)
+			holder = c.Owner
+		case mayReplaceAny, !l.IsOnlyInCluster():
+			replaced = append(replaced, h.Name)
+			tokens = append(tokens, c.Token)
 		}
 	}
-	if len(locked) == 0 {
+	if len(inTheWay) > 0 {
+		return lockRefusal(fmt.Errorf("%s: %w: %s", strings.Join(inTheWay, ", "), host.ErrClaimed, holder))
+	}
+	if len(replaced) == 0 {
 		return nil
 	}
-	return lockRefusal(fmt.Errorf("%s: %w: %s", strings.Join(locked, ", "), host.ErrClaimed, holder))
+	if err := lk.checkHeld(ctx, pl, v, nil); err != nil { // those tokens may belong to this run's successor
+		return err
+	}
+	return lockRefusal(lockHosts(ctx, lk.observer, l, v, replaced, tokens...))
 }
 
 // claimIn returns the lock of a host. Its token is empty if the host has none.
-func claimIn(facts host.Facts) host.Claim {
-	token, owner, _ := strings.Cut(string(facts.Files[host.LockPath].Content), "\n")
-	return host.Claim{Token: token, Owner: strings.TrimSpace(owner)}
-}
+func claimIn(facts host.Facts) host.Claim { return host.ParseClaim(facts.Files[host.LockPath].Content) }
 
 // finishesRepair reports whether a plan lifts a fence or a pause. Any admin host may do that, because PostgreSQL waits for it.
 func finishesRepair(pl plan.Plan) bool {
@@ -156,29 +158,20 @@ func finishesRepair(pl plan.Plan) bool {
 	})
 }
 
-// unlockAfterForeignRepair releases the host locks of a repair that this run has finished for another admin host.
-// They would refuse the next run. Only a run without a quorum takes them, and this one holds the cluster's lock.
-func (lk locker) unlockAfterForeignRepair(ctx context.Context, pl plan.Plan, v view.View) {
-	if !lk.observer.Run().Lock.Load().IsOnlyInCluster() || !finishesRepair(pl) {
-		return
-	}
-	release := func(name string) error {
-		ctx, stop := context.WithTimeout(ctx, lk.observer.Deadlines[plan.Looking])
-		defer stop()
-		facts, err := lk.observer.QueryHost(ctx, v, name, host.Question{Files: []string{host.LockPath}})
-		token := claimIn(facts).Token
-		if err != nil || token == "" {
-			return err
-		}
-		return ApplyOnHost(ctx, lk.observer, name, host.Release{Token: token}, v)
-	}
-	_ = parallel.FirstError(guard.ReachableHostNames(v), release) // a refusal says how to remove a lock that stays
-}
-
-func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, hosts []string) error {
-	claim := host.Claim{Owner: l.Self.String(), Token: claimToken(l.Self)}
+// lockHosts locks some hosts, also if they have one of the tokens to replace. The lock file names them first, so
+// that the next run releases them if this one is killed.
+func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, hosts []string, replace ...string) error {
+	claim := host.Claim{Owner: l.Self.String(), Token: claimToken(l.Self), Supersedes: replace}
 	if l.FormerHolder.File != "" {
-		claim.Supersedes = []string{claimToken(l.FormerHolder)} // the admin host may have rebooted since
+		claim.Supersedes = append(claim.Supersedes, claimToken(l.FormerHolder)) // the admin host may have rebooted since
+	}
+	record := func(requested []string) error {
+		self := l.Self
+		self.Claims = textfmt.AppendNew(slices.Clone(self.Claims), requested...)
+		if len(self.Claims) == len(l.Self.Claims) {
+			return nil
+		}
+		return writeHolder(l.File, self)
 	}
 	take := func(name string) error {
 		h, err := s.HostConn(v.Spec(name))
@@ -190,12 +183,15 @@ func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v v
 		if err != nil {
 			return fmt.Errorf("take the lock of %s: %w", name, err)
 		}
+		l.Hosts.Add(name)
 		return nil
 	}
 	// The first host decides between two runs. If both asked all hosts at once, both could lose.
 	first := min(1, len(hosts))
 	for _, names := range [][]string{hosts[:first], hosts[first:]} {
-		l.LockedHosts = append(l.LockedHosts, names...) // even if an answer is lost
+		if err := l.Hosts.Request(names, record); err != nil {
+			return err
+		}
 		if err := parallel.FirstError(names, take); err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -34,22 +33,6 @@ func (lk locker) take(ctx context.Context, pl plan.Plan, v view.View) error {
 		return lk.observer.StateDir().RecordClusterID(v.ClusterID())
 	}
 	return nil
-}
-
-// checkHeld checks the lock immediately before a change. It skips the check if there is no
-// quorum: if this run has made the cluster unavailable, another etcdrill process cannot change
-// it either.
-func (lk locker) checkHeld(ctx context.Context, v view.View) error {
-	if !v.Votes().HasQuorum() {
-		return nil
-	}
-	// The check that came with v is enough, unless something has happened or been waited for since.
-	check := v.LockCheck
-	wasHeld := check != nil && v.Taken.After(lk.actedAt) && check() == nil // check waits for etcd's answer
-	if wasHeld && lk.observer.Now().Sub(v.Taken) < observe.ProgressGap {
-		return nil
-	}
-	return lk.observer.CheckLock(ctx)
 }
 
 // complete takes the lock in the cluster, if an alarm or an election has prevented that so far.
@@ -103,19 +86,4 @@ func (lk locker) waitUntilFree(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// checkOrClaim is the check of the lock for a rollback that brings a member back. If etcd does not
-// answer, the run locks that host instead, as any run does that begins without a quorum.
-func (lk locker) checkOrClaim(ctx context.Context, v view.View, name string) error {
-	l := lk.observer.Run().Lock.Load()
-	if l != nil && slices.Contains(l.LockedHosts, name) {
-		return l.KnownLoss()
-	}
-	brief, stop := context.WithTimeout(ctx, observe.ProgressGap)
-	defer stop()
-	if err := lk.observer.CheckLock(brief); err == nil || errors.Is(err, observe.ErrLockLost) {
-		return err
-	}
-	return claimHost(ctx, lk.observer, l, v, name)
 }

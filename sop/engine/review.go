@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // A run makes only the changes that the user has reviewed, confirmed or agreed to.
@@ -59,6 +60,15 @@ func (r *run) checkConfirmed(confirmed plan.Plan) error {
 	}
 	return fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s",
 		ErrPlanChanged, needed.Code)
+}
+
+// checkStillDown returns ErrPlanChanged if the user has confirmed a loss while the cluster had no quorum, and it
+// serves again. Its ID is the same, but it may have new writes.
+func (r *run) checkStillDown(shown view.View) error {
+	if r.plan.Consent == nil || shown.Votes().HasQuorum() || !r.view.Linear {
+		return nil
+	}
+	return fmt.Errorf("%w during the wait for confirmation or for the lock: the cluster has a quorum again", ErrPlanChanged)
 }
 
 // checkAnswered returns ErrPlanChanged if the plan has other changes than the user was asked about.

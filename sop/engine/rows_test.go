@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -40,7 +41,11 @@ type stubHost struct {
 
 func (h *stubHost) Name() string { return h.name }
 
-func (h *stubHost) Look(context.Context, host.Question) (host.Facts, error) {
+func (h *stubHost) Look(_ context.Context, q host.Question) (host.Facts, error) {
+	if slices.Equal(q.Files, []string{host.LockPath}) {
+		lock := host.File{Exists: true, Content: []byte(claimToken(observe.Holder{}) + "\n")}
+		return host.Facts{Files: map[string]host.File{host.LockPath: lock}}, nil
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.questions++
@@ -105,7 +110,11 @@ func newStubRun(t *testing.T, v view.View) *stubRun {
 	runner := &Runner{Site: site.Site, Journal: journal.JournalFunc(record), runState: newRunState()}
 	r.run = runner.newRun(stubProcedure{})
 	r.view = v
-	r.observer.Run().Lock.Store(&observe.RunLock{})
+	lock := &observe.RunLock{}
+	for name := range r.hosts {
+		lock.Hosts.Add(name)
+	}
+	r.observer.Run().Lock.Store(lock)
 	return r
 }
 

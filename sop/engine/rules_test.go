@@ -151,7 +151,7 @@ func TestWhichPlansCheckTheLock(t *testing.T) {
 		return r.checkLock(t.Context(), batchOf(notDone)) != nil
 	}
 	require.True(t, checks(plan.Plan{}))
-	require.False(t, checks(plan.Plan{NoCluster: true}), "its lock is on the hosts")
+	require.True(t, checks(plan.Plan{NoCluster: true}))
 	require.False(t, checks(plan.Plan{ReadOnly: true}), "it has none")
 }
 
@@ -179,7 +179,7 @@ func TestLockOfARollbackWhileEtcdIsSilent(t *testing.T) {
 	require.Equal(t, []string{claim, made, made}, sent, "the run locks the host of the member that it has stopped, once")
 
 	sent, _ = undoWith(Voters(3).Stop(C), changeOnC(restarts), func(l *observe.RunLock) { l.Lease = 0 })
-	require.Equal(t, []string{made, made}, sent, "the usual check passes")
+	require.Equal(t, []string{claim, made, made}, sent, "so does a run without the key")
 
 	sent, err = undoWith(Voters(3).Stop(C), changeOnC(restarts), func(l *observe.RunLock) { l.MarkLost(errStub) })
 	require.ErrorIs(t, err, observe.ErrLockLost)

@@ -31,6 +31,8 @@ type run struct {
 	undo     []plan.Act // the actions of a rollback, while they are applied
 	inLane   bool       // other steps run in parallel, and changes are checked after all of them
 
+	undoneHost    string    // where the actions of a rollback are applied
+	lockCheckedAt time.Time // when the gate's last check of the lock began
 	// waitedUntil is when a lane got its turn, if it had to wait. What it has seen before is too old.
 	waitedUntil time.Time
 	// silentSince is when a lane began to wait for a slow host; see slowHostsAnswer.
@@ -76,8 +78,14 @@ func (r *run) do(ctx context.Context) error {
 	if err := r.observe(ctx, true); err != nil {
 		return err
 	}
+	if err := r.checkLapses(); err != nil { // before a rollback is resumed
+		return r.recordFailure(err)
+	}
 	if err := r.resumeAndPlan(ctx); err != nil {
 		return r.failBeforeSteps(ctx, err)
+	}
+	if err := r.checkLapses(); err != nil {
+		return r.recordFailure(err)
 	}
 	if err := r.announce(); err != nil {
 		return err
@@ -111,8 +119,7 @@ func (r *run) do(ctx context.Context) error {
 		return r.recordFailure(err)
 	}
 	if err := r.act(ctx); err != nil {
-		r.postgres.compareAfterFailure(ctx, r.view, err)
-		return r.planAgainOrFail(ctx, err)
+		return r.endAfterFailedStep(ctx, before, err)
 	}
 	if err := r.verify(ctx, before); err != nil {
 		r.postgres.compareAfterFailure(ctx, r.view, err)
@@ -224,6 +231,7 @@ func (r *run) lock(ctx context.Context) error {
 // may have made changes during the wait for confirmation or for the lock.
 func (r *run) replan(ctx context.Context) error {
 	confirmed, answered := r.plan, r.plan.Question()
+	shown := r.view
 	r.observer.Run().Inventory.Store(nil) // the user may have changed it too
 	if err := r.observeUnderLock(ctx); err != nil {
 		return err
@@ -231,10 +239,13 @@ func (r *run) replan(ctx context.Context) error {
 	if err := r.makePlan(); err != nil {
 		return err
 	}
-	if err := r.locker().checkHostsUnlocked(r.plan, r.view); err != nil {
+	if err := r.checkLapses(); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.checkConfirmed(confirmed), r.checkAnswered(answered), r.checkReviewed()); err != nil {
+	if err := r.locker().settleOtherLocks(ctx, r.plan, r.view); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.checkConfirmed(confirmed), r.checkStillDown(shown), r.checkAnswered(answered), r.checkReviewed()); err != nil {
 		r.result.Plan, r.result.View = r.plan, r.view // the caller prints the new plan
 		return err
 	}
@@ -284,6 +295,9 @@ func (r *run) act(ctx context.Context) (err error) {
 		}
 	}
 	if failed := r.runStages(ctx); failed != nil {
+		if r.hostLockLoss() != nil { // a rollback needs the lock too
+			return failed
+		}
 		r.view, err = r.changes().rollBackFailedMembers(ctx, r.view, failed)
 		return err
 	}
@@ -299,7 +313,6 @@ func (r *run) finish(ctx context.Context) error {
 		}
 		r.forgetAbandonedRestore()
 		forgetReturnedHosts(r.view)
-		r.locker().unlockAfterForeignRepair(ctx, r.plan, r.view)
 	}
 	if failed := r.observer.StateDir().RecordProgress(r.view); failed != nil {
 		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {

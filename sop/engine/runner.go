@@ -43,6 +43,7 @@ type Runner struct {
 	part     *partOf   // nil unless it runs a part of a Sequence
 	actedAt  time.Time // when the last action returned
 	lockedAt time.Time // when the lock was taken
+	lapses   []lapse   // of this call of Do
 	digest   string    // digest of the plan that is being run
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
@@ -113,7 +114,10 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 		return r.doSequence(ctx, p)
 	}
 	began := r.Site.Now()
-	defer func() { r.failedAttempts.Clear() }()
+	defer func() {
+		r.failedAttempts.Clear()
+		r.lapses = nil
+	}()
 	var first *run
 	var earlierSteps []plan.Step
 	for {

@@ -178,6 +178,7 @@ func undecidedError(s numberedStep, failure, unseen error) error {
 func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...plan.Act) error {
 	undoing := *r
 	undoing.undo = acts
+	undoing.undoneHost = name
 	undoing.view = v
 	for _, a := range acts {
 		if err := ctx.Err(); err != nil {

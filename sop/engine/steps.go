@@ -2,8 +2,10 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
@@ -58,6 +60,9 @@ func (r *run) runInOrder(ctx context.Context, all []numberedStep) error {
 	}
 	for len(all) > 0 {
 		n, err := r.runNext(ctx, all)
+		if errors.Is(err, observe.ErrLockLost) { // no step may go on, or try an alternative
+			return err
+		}
 		if warning := all[0].Step.IfItFails; err != nil && warning != "" && ctx.Err() == nil {
 			n = countWithWarning(all, warning)
 			err = r.warn(warning + ": " + err.Error())

@@ -19,7 +19,10 @@ func (r *run) executeTracked(ctx context.Context, s plan.Step, v view.View) (ans
 			return "", func() error { return err }
 		}
 	}
-	answer, err := execute(ctx, r.observer, r.certRule(), s.Act, v)
+	err := r.sendWithToken(ctx, s.Act, func(ctx context.Context) (err error) {
+		answer, err = execute(ctx, r.observer, r.certRule(), s.Act, v)
+		return err
+	})
 	if err == nil && tracker.Succeed != nil {
 		if !tracker.IsUrgent {
 			return answer, tracker.Succeed

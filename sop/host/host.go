@@ -24,6 +24,7 @@ type Host interface {
 	// Do makes one change. If the host could not be reached, it returns ErrUnreachable, and
 	// nothing was changed. If the connection was lost after the change was sent, it returns
 	// ErrUnknown, and the caller must observe the host again before deciding anything.
+	// It checks the RequiredToken of ctx first.
 	Do(ctx context.Context, a Act) error
 	// Fetch writes the whole content of a file to w and changes nothing. The file may change
 	// while it is read. If the host is unreachable, the error wraps ErrUnreachable. After an
@@ -72,7 +73,7 @@ var (
 	ErrUnreachable = errors.New("host unreachable")
 	// ErrUnknown means that a change was sent and no result was received.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrClaimed means that another run holds the lock that a Claim requested.
+	// ErrClaimed means that another run holds the lock that a Claim requested, or that a change required.
 	ErrClaimed = errors.New("locked by another run")
 )
 

@@ -28,14 +28,14 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	}
 	askClientPorts(&q, v, spec, scope)
 	q.Files = textfmt.AppendNew(q.Files, s.run.Files...)
+	if scope.AllHosts && s.run.Lock.Load() != nil {
+		q.Files = append(q.Files, host.LockPath) // another run may have locked the host
+	}
 	if client {
 		if needsClientSearch(scope, known) {
 			member.Extend(&q, member.UseQuestion()) // see FindOldMembers
 		}
 		return q, programs
-	}
-	if scope.AllHosts && s.run.Lock.Load().IsOnlyInCluster() {
-		q.Files = append(q.Files, host.LockPath) // another run may have locked the hosts instead
 	}
 	s.addUpgradeQueries(&q, v, scope, known)
 	mayDifferFromPackage := s.run.TargetVersion != "" || v.Wanted.BinaryFrom != "" || scope.ProbesLinks

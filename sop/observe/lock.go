@@ -40,9 +40,9 @@ func (h Holder) String() string {
 type RunLock struct {
 	File               *os.File
 	Lease              clientv3.LeaseID
-	LockedHosts        []string // host names
-	FormerHolder       Holder   // the file's previous holder, if it exited without releasing the lock
-	Self               Holder
+	Hosts              HostLocks
+	FormerHolder       Holder          // the file's previous holder, if it exited without releasing the lock
+	Self               Holder          // its Claims are the hosts that the run has begun with
 	ClusterLockPending bool            // the cluster could not grant the lease yet, as during an alarm
 	Ctx                context.Context // ends when the lock is released; nil without a lease
 	Checks             sync.WaitGroup  // of beginLockCheck
@@ -51,22 +51,27 @@ type RunLock struct {
 
 	mu   sync.Mutex
 	lost error
+	// awakeAt is when the process was last seen to run.
+	awakeAt      time.Time
+	wasSuspended bool
 }
 
 // IsOnlyInCluster reports whether the run has the lock's key, and has locked no host. l may be nil.
-func (l *RunLock) IsOnlyInCluster() bool { return l != nil && l.Lease != 0 && len(l.LockedHosts) == 0 }
+func (l *RunLock) IsOnlyInCluster() bool {
+	return l != nil && l.Lease != 0 && len(l.Hosts.Requested()) == 0
+}
 
 // ErrLockLost means that the run no longer holds its lock.
 var ErrLockLost = errors.New("the lock was lost")
 
-// CheckLock checks that the run still holds the lock.
+// CheckLock checks that the run still holds the lock's key, if it has taken that.
 func (s *Observer) CheckLock(ctx context.Context) error {
 	l := s.run.Lock.Load()
 	if l == nil {
 		return ErrLockLost
 	}
 	if l.Lease == 0 {
-		return nil // locks on hosts do not expire; only a reboot ends them
+		return nil
 	}
 	if err := l.KnownLoss(); err != nil {
 		return err
@@ -75,6 +80,7 @@ func (s *Observer) CheckLock(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("check the lock: %w", err)
 	}
+	began := s.Now()
 	r, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
 		return c.KV().Get(ctx, view.LockKey)
 	})
@@ -84,7 +90,33 @@ func (s *Observer) CheckLock(ctx context.Context) error {
 	if len(r.Kvs) == 0 || clientv3.LeaseID(r.Kvs[0].Lease) != l.Lease {
 		l.MarkLost(errors.New("its key has been deleted or replaced"))
 	}
+	l.markAwakeSince(began)
 	return l.KnownLoss()
+}
+
+// Elapsed returns the time between two readings of the clock. The monotonic clock stands still while the admin
+// host sleeps, and the wall clock can be set back, so it is the longer of their answers.
+func Elapsed(from, to time.Time) time.Duration {
+	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
+}
+
+// WasSuspended reports whether the process has stood still for longer than the lease, since the key was last read.
+// That shows as a gap between two calls, so the lease's renewal calls it too.
+func (l *RunLock) WasSuspended(now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.awakeAt.IsZero() && Elapsed(l.awakeAt, now) > plan.LockTTL {
+		l.wasSuspended = true
+	}
+	l.awakeAt = now
+	return l.wasSuspended
+}
+
+func (l *RunLock) markAwakeSince(t time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.awakeAt = t
+	l.wasSuspended = false
 }
 
 // MarkLost records why the lock in the cluster is gone.
@@ -94,14 +126,18 @@ func (l *RunLock) MarkLost(why error) {
 	l.lost = why
 }
 
-// KnownLoss returns ErrLockLost if the lock was seen to be gone. It does not ask etcd.
+// KnownLoss returns ErrLockLost if the key was seen to be gone. It does not ask etcd.
 func (l *RunLock) KnownLoss() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lost == nil {
+	return lockLost(l.lost)
+}
+
+func lockLost(why error) error {
+	if why == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrLockLost, l.lost)
+	return fmt.Errorf("%w: %w", ErrLockLost, why)
 }
 
 // beginLockCheck calls held in the background, so that the check shares its round trip with an

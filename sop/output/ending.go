@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
@@ -88,6 +89,9 @@ func (o Ending) text(format plan.RefusalFormat) string {
 	b.WriteString(o.missingPrimariesText())
 
 	result := textfmt.WrapText("", "  ", safety) + o.pendingText(open)
+	if errors.Is(o.Err, observe.ErrLockLost) { // its plan, its consent and its way back may all be outdated
+		return b.String() + textfmt.WrapText("", "  ", safety) + o.afterLostLockText()
+	}
 	var commands string
 	hasWorkLeft := obstacle != nil || len(open) > 0
 	if !o.awaitsChoice() && (hasWorkLeft || !o.needsOnlyRemedies()) {

@@ -119,6 +119,12 @@ func (o Ending) hasWaitedInVainForVIP() bool {
 	return slices.ContainsFunc(step.MisplacedVIPs(o.Result.View), isInError)
 }
 
+// afterLostLockText sends the user to status, because another run may have done the work in another way.
+func (o Ending) afterLostLockText() string {
+	status := plan.FormatCommands(o.Caller, o.Result.View, []advice.Command{advice.StatusAsRoot()})[0]
+	return "Go on:   " + status + "   # another run may have changed the cluster\n"
+}
+
 // continueText returns the lines that say how to go on.
 func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed) string {
 	v := o.Result.View

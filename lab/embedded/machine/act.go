@@ -24,6 +24,9 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	if err := m.reach(ctx); err != nil {
 		return err
 	}
+	if err := m.checkToken(host.RequiredToken(ctx, m.name)); err != nil {
+		return m.failure(a, err)
+	}
 	if s, ok := a.(host.Systemctl); ok {
 		return m.systemctl(ctx, s)
 	}
@@ -409,6 +412,17 @@ func (m *Machine) claim(a host.Claim) error {
 		return fmt.Errorf("%w: %s", host.ErrClaimed, bytes.TrimSpace(holder))
 	}
 	return os.Rename(ready, at)
+}
+
+func (m *Machine) checkToken(required string) error {
+	if required == "" {
+		return nil
+	}
+	held, err := os.ReadFile(m.root.path(host.LockPath))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return host.ParseClaim(held).CheckToken(required)
 }
 
 func (m *Machine) release(a host.Release) error {

@@ -195,6 +195,18 @@ func TestClaim(t *testing.T) {
 	do(t, m, host.Release{Token: "t2"}, host.Release{Token: "t2"}, first)
 }
 
+func TestChangeRequiresToken(t *testing.T) {
+	m := newMachine(t)
+	ctx := host.RequireToken(t.Context(), "t1", m.Name())
+	change := host.MakeDir{Path: "/dir", Owner: "root", Mode: 0o700}
+	require.ErrorIs(t, m.Do(ctx, change), host.ErrUnclaimed)
+	do(t, m, host.Claim{Owner: "bob", Token: "t2"})
+	require.ErrorIs(t, m.Do(ctx, change), host.ErrClaimed)
+	require.ErrorIs(t, m.Do(ctx, host.Systemctl{Verb: host.DaemonReload}), host.ErrClaimed)
+	do(t, m, host.Claim{Owner: "alice", Token: "t1", Supersedes: []string{"t2"}})
+	require.NoError(t, m.Do(ctx, change))
+}
+
 func TestFingerprint(t *testing.T) {
 	m := newMachine(t)
 	do(t, m, host.MakeDir{Path: "/data/etcd", Owner: "etcd", Mode: 0o700}, write("/data/etcd/a", "a"), write("/data/etcd/b", "b"))

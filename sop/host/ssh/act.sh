@@ -433,6 +433,15 @@ claim() { # LOCK TOKEN OWNER SUPERSEDED...
 	exit 75
 }
 
+require_token() { # LOCK TOKEN: ends the script unless the lock has that token
+	[ -e "$1" ] || exit 76
+	held= holder=
+	{ read -r held; read -r holder; } <"$1" || [ "$held" ] || die "the lock $1 cannot be read"
+	[ "$held" != "$2" ] || return 0
+	printf '%s\n' "$holder" >&2
+	exit 75
+}
+
 release() { # LOCK TOKEN
 	[ -e "$1" ] || return 0
 	serialize

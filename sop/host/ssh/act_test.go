@@ -247,6 +247,43 @@ func TestClaim(t *testing.T) {
 	})
 }
 
+func TestChangeRequiresToken(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		m := r.machine()
+		ctx := host.RequireToken(t.Context(), "t 1", m.Name())
+		content := []byte("a snapshot")
+		local := filepath.Join(t.TempDir(), "snapshot")
+		require.NoError(t, os.WriteFile(local, content, 0o600))
+		changes := []host.Act{
+			host.WriteFile{Path: "/run/change-1", Content: content, Mode: 0o644},
+			host.PutFile{From: local, Path: "/run/change-2", SHA256: fmt.Sprintf("%x", sha256.Sum256(content))},
+		}
+		requireNoChange := func(want error) {
+			for _, a := range changes {
+				require.ErrorIs(t, m.Do(ctx, a), want)
+			}
+			made, err := m.DoAll(ctx, changes)
+			require.ErrorIs(t, err, want)
+			require.Zero(t, made)
+			_, err = m.Post(ctx, "no URL", "", host.HTTPCredentials{})
+			require.ErrorIs(t, err, want)
+			require.Empty(t, r.shell("find /run -maxdepth 1 -name 'change-*'"))
+		}
+		requireNoChange(host.ErrUnclaimed)
+		do(t, m, host.Claim{Owner: "bob", Token: "t2"})
+		requireNoChange(host.ErrClaimed)
+		require.ErrorContains(t, m.Do(ctx, changes[0]), "bob")
+
+		do(t, m, host.Claim{Owner: "alice", Token: "t 1", Supersedes: []string{"t2"}})
+		made, err := m.DoAll(ctx, append(changes, host.RemoveFile{Path: host.LockPath}, host.RemoveFile{Path: "/run/change-1"}))
+		require.ErrorIs(t, err, host.ErrUnclaimed, "each change of a batch is checked")
+		require.Equal(t, 3, made)
+		require.Equal(t, string(content), r.read("/run/change-1"))
+	})
+}
+
 // Exactly one of several concurrent claims gets the lock. This also holds when they supersede
 // a run that is known to have ended.
 func TestClaimAtOnce(t *testing.T) {

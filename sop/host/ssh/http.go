@@ -26,11 +26,14 @@ func (m *Machine) Post(ctx context.Context, url, body string, c host.HTTPCredent
 	if body != "" {
 		config += curlOption("data", body) // it is JSON, so it does not begin with @
 	}
-	r, err := m.runAfterNote(ctx, s, quoteAll("post", url, config, c.Cert, cmp.Or(c.Key, c.Cert)))
+	script := quoteAll("post", url, config, c.Cert, cmp.Or(c.Key, c.Cert))
+	r, err := m.runAfterNote(ctx, s, m.withTokenCheck(ctx, script))
 	m.link.release(s)
 	switch {
 	case err != nil:
 		return host.Reply{}, fmt.Errorf("%w: POST %s on %s: %w", host.ErrUnknown, url, m.Name(), err)
+	case lockError(r) != nil:
+		return host.Reply{}, &host.Failure{Host: m.Name(), Act: "POST " + url, Err: lockError(r)}
 	case r.status == statusNoCurl:
 		return host.Reply{}, fmt.Errorf("%s has no curl: %w", m.Name(), errors.ErrUnsupported)
 	}

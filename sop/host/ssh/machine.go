@@ -88,11 +88,8 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 // errReadOnly is the error for a change on a read-only Client.
 var errReadOnly = errors.New("this connection is read-only")
 
-// Script exit statuses that do not mean failure.
-const (
-	statusClaimed = 75
-	statusSend    = 3
-)
+// statusSend is the exit status with which a host asks for a file.
+const statusSend = 3
 
 // Do implements host.Host.
 func (m *Machine) Do(ctx context.Context, a host.Act) error {
@@ -131,7 +128,7 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 		if n+1 < len(all) && reloadsTwice(all[n], all[n+1]) {
 			script += " --no-reload"
 		}
-		whole += "(\n" + script + "\n) || exit\necho " + saysMade + "\n"
+		whole += "(\n" + m.withTokenCheck(ctx, script) + "\n) || exit\necho " + saysMade + "\n"
 	}
 	if n > 0 {
 		s, err := m.link.acquire(ctx)
@@ -174,6 +171,7 @@ func (m *Machine) change(ctx context.Context, a host.Act, script string, data *p
 	if err != nil {
 		return 0, err
 	}
+	script = m.withTokenCheck(ctx, script)
 	var r reply
 	if data == nil {
 		r, err = m.runAfterNote(ctx, s, script)
@@ -203,8 +201,8 @@ func (m *Machine) verdict(a host.Act, r reply, uid int, err error) (int, error) 
 		return 0, fmt.Errorf("%w: %s on %s: %w", host.ErrUnknown, a, m.Name(), err)
 	case r.status == 0:
 		return 0, nil
-	case r.status == statusClaimed:
-		return r.status, m.failure(a, reply{}, fmt.Errorf("%w: %s", host.ErrClaimed, r.said), uid)
+	case lockError(r) != nil:
+		return r.status, m.failure(a, reply{}, lockError(r), uid)
 	}
 	return r.status, m.failure(a, r, nil, uid)
 }

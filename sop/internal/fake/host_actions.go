@@ -72,8 +72,8 @@ func (h *Host) Do(ctx context.Context, a host.Act) error {
 		m.W.Mu.Unlock()
 		return f.Err
 	}
-	var err error
-	if !f.Drop {
+	err := m.Claim.CheckToken(host.RequiredToken(ctx, m.Name))
+	if err == nil && !f.Drop {
 		if _, note := a.(host.Note); !note { // a note is not a change
 			m.W.Sent = append(m.W.Sent, a.String()+" on "+m.Name)
 		}
