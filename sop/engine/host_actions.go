@@ -27,6 +27,9 @@ func resolveHostAction(s *observe.Observer, a plan.Act, v view.View) (host.Act, 
 		if err != nil {
 			return nil, err
 		}
+		if !a.BeforeReload {
+			return w, s.StateDir().RecordListEdit(a.Host, w.Path, v, w.Content)
+		}
 		return w, s.StateDir().RecordEdit(a.Host, w.Path, v, w.Content, false)
 	case plan.PutBack:
 		w, err := renderRollback(a, v)

@@ -2,8 +2,6 @@ package engine
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -74,7 +72,7 @@ func sendReload(ctx context.Context, s *observe.Observer, a plan.TellPatroni, v 
 
 // isFaultOfUnit reports whether a reload has failed on its host, and not on the way there.
 func isFaultOfUnit(ctx context.Context, err error) bool {
-	for _, other := range []error{host.ErrUnreachable, host.ErrUnknown, host.ErrSudoPassword} {
+	for _, other := range []error{host.ErrUnreachable, host.ErrUnknown, host.ErrSudoPassword, host.ErrClaimed, host.ErrUnclaimed} {
 		if errors.Is(err, other) {
 			return false
 		}
@@ -115,8 +113,7 @@ func recordReload(s *observe.Observer, a plan.TellPatroni, v view.View, hasWorke
 	was := health.PostgresState(v, pg.Cluster)
 	reload := view.PatroniRecord{ReloadedAt: s.Now().UTC(), Leader: was.Leader, Timeline: was.Timeline}
 	if hasWorked {
-		sum := sha256.Sum256(h.Facts.Files[h.PatroniClient().Path].Content)
-		reload.Sum = hex.EncodeToString(sum[:])
+		reload.Sum = view.FileSum(h.Facts.Files[h.PatroniClient().Path].Content)
 	}
 	return s.StateDir().UpdateClientRecordOn(a.Host, func(r *view.ClientRecord) {
 		r.Patroni = view.MergeFacts(r.Patroni, map[string]view.PatroniRecord{a.Host: reload})

@@ -48,6 +48,9 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		pages := []string{v.PatroniRESTURL(h, "patroni")} // readPatroniPages asks for the other pages
 		for _, i := range h.PatroniInstances() {
 			pages = append(pages, view.InstanceURL(v, h, i, "patroni"))
+			if i.WritesHBAFile() && i.HBAFile() != "" {
+				need.Files = append(need.Files, i.HBAFile())
+			}
 		}
 		member.Extend(&need, view.PatroniQuestion(v, h, pages...))
 		if v.ReadsPostgresData {

@@ -102,7 +102,6 @@ func TestClientsFoundByProcess(t *testing.T) {
 		g.UpWith()
 		g.Postgres("main", "10.10.10.99", primary, replica)
 		g.Settle()
-		from := len(g.World.Sent)
 		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.ReloadConfig{VIPs: true, Since: time.Now()}} {
 			op := g.Operator()
 			plain := op.Site.Hosts
@@ -117,10 +116,7 @@ func TestClientsFoundByProcess(t *testing.T) {
 			require.NoError(t, err, op.Transcript())
 			require.False(t, slices.ContainsFunc(op.Records, func(r journal.Record) bool { return r.ActKind == plan.ActRestartEtcd }))
 		}
-		reloads := slices.DeleteFunc(slices.Clone(g.World.Sent[from:]), func(s string) bool { return !strings.Contains(s, "reload patroni") })
-		require.Len(t, reloads, 2)
-		for i, h := range []string{replica, primary} {
-			require.Contains(t, reloads[i], h)
+		for _, h := range []string{replica, primary} {
 			requirePatroniLists(g, h, config.PatroniPath, fake.Hosts[:4]...)
 			require.Len(t, g.World.Machines[h].VIP.List, 4)
 		}

@@ -27,6 +27,8 @@ type Refresh struct {
 	At      string   // path, if it differs from File.Path
 	// AsWanted lists the members with the inventory's ports and names, which they will have by then.
 	AsWanted bool
+	// BeforeReload records that Patroni has to be reloaded afterwards, so that a run which continues does that.
+	BeforeReload bool
 }
 
 // RefreshPath returns the file's path on the host.

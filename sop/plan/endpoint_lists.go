@@ -28,6 +28,7 @@ type EndpointChange struct {
 	Departing          []string // hosts in without on which etcdctl's environment is still updated
 	RestartVIPManagers bool     // restart every vip-manager that runs with a different list
 	AsWanted           bool     // see Refresh
+	ReloadsPatroni     bool     // as reloadConfig does; Patroni takes no endpoint from that
 	NewCluster         bool     // no member runs yet, so a list that stays the same needs no restart
 }
 

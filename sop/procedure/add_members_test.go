@@ -1,11 +1,13 @@
 package procedure_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
@@ -22,14 +24,8 @@ func TestAddSeveralUpdatesEachClientOnce(t *testing.T) {
 		require.Equal(t, fake.VotersText(1, 2, 3, 4, 5), g.Roles())
 		g.ReferencesName(1, 2, 3, 4, 5)
 		g.ClientsName(before, 1, 2, 3, 4, 5)
-		reloads := map[string]int{}
-		for _, act := range g.Acts(sent) {
-			if strings.Contains(act, "reload patroni") {
-				reloads[act]++
-				require.Equal(t, 1, reloads[act], act)
-			}
-		}
-		require.Len(t, reloads, len(fake.PgHosts))
+		isOtherAct := func(act string) bool { return !strings.HasPrefix(act, "write "+config.PatroniPath+" on ") }
+		require.Len(t, slices.DeleteFunc(g.Acts(sent), isOtherAct), len(fake.PgHosts))
 		g.NothingToDo(adding(fake.Hosts[3], fake.Hosts[4]))
 	})
 }

@@ -137,7 +137,7 @@ func TestStartingMemberIsNoFirewall(t *testing.T) {
 	})
 }
 
-func TestFailedReloadBlocksNeitherGoingOnNorGivingUp(t *testing.T) {
+func TestFailedReloadIsOnlyAWarning(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
@@ -152,14 +152,13 @@ func TestFailedReloadBlocksNeitherGoingOnNorGivingUp(t *testing.T) {
 			return fake.Fault{}
 		}
 		before, op := g.ClientFiles(), g.Operator()
-		res := g.MustAs(op, procedure.AddMember{Host: fake.Hosts[3]})
-		g.ClientsName(before, 1, 2, 3, 4)
+		dropEndpoint(g, fake.PgHosts[0])
+		res := g.MustAs(op, procedure.ReloadConfig{})
+		g.ClientsName(before, 1, 2, 3)
 		require.Contains(g.T, op.Transcript(), `"ExecReload=/bin/kill -s HUP" in `+unit+":3")
 		require.NotContains(g.T, op.Transcript(), "its whole status")
 		require.Empty(g.T, res.View.Admin.Clients.Patroni[fake.PgHosts[0]].Sum, "Patroni has not read its file")
-
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
-		g.ClientsName(before, 1, 2, 3)
+		g.NothingToDo(procedure.ReloadConfig{})
 	})
 }
 

@@ -157,6 +157,7 @@ func (p ReloadConfig) checkOnly(v view.View) error {
 func (p ReloadConfig) updates(v view.View, change rollout) (endpoints, vips step.EndpointUpdate) {
 	endpoints = step.UpdateEndpoints(v, plan.EndpointChange{
 		AsWanted:           change.changesLists(),
+		ReloadsPatroni:     true,
 		RestartVIPManagers: p.VIPs || change.changesClientPorts(),
 	})
 	if p.VIPs {

@@ -184,7 +184,7 @@ type ClientRecord struct {
 
 // A PatroniRecord records the last reload of Patroni on a host.
 type PatroniRecord struct {
-	Owed       bool      `json:"owed,omitempty"` // its file was edited, and it has not been reloaded since
+	Owed       bool      `json:"owed,omitempty"` // its file was edited for a reload, and it has not been reloaded since
 	ReloadedAt time.Time `json:"told,omitzero"`  // time of the last reload
 	Sum        string    `json:"sum,omitempty"`  // hex SHA-256 of the file that Patroni read then
 	// Leader and Timeline are the leader's host and the timeline of its PostgreSQL cluster
@@ -193,6 +193,8 @@ type PatroniRecord struct {
 	Timeline int    `json:"timeline,omitempty"`
 	// Applied is set once a finished run has seen that Patroni carried out the reload.
 	Applied bool `json:"applied,omitempty"`
+	// ListEdit is zero unless the last edit of its file has left nothing to load.
+	ListEdit ListEdit `json:"list_edit,omitzero"`
 }
 
 // A VIPEdit is one edit that etcdrill made to a vip-manager file.

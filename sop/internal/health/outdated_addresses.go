@@ -81,7 +81,7 @@ func (s *addressSearch) hasLeft(h view.HostView, address string) bool {
 func (s *addressSearch) checkHBA(h view.HostView) {
 	files := cmp.Or(s.v.Survey, &view.CopySurvey{}).HBAFiles[h.Name]
 	for _, i := range h.PatroniInstances() {
-		rules, place := i.HBARules(h.Facts, files[i.HBAFile()].Content)
+		rules, place := i.HBARules(files[i.HBAFile()].Content)
 		for _, rule := range rules {
 			isLockedOut := func(c view.AddressChange) bool { return s.locksOut(h, rule, rules, c) }
 			if slices.ContainsFunc(s.changes, isLockedOut) {

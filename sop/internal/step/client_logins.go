@@ -52,8 +52,7 @@ func preparePatronis(v view.View, p health.PostgresView) (r EndpointUpdate) {
 		}
 		c, mustReload := r.writeLogins(v, h, clients.Patroni)
 		if mustReload {
-			r.add(view.PatroniConf, []string{h}, reloadForLogin(c, p, PostgresHealthy(p)))
-			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
+			r.addPlannedReload(v, reloadForLogin(c, p, PostgresHealthy(p)))
 		}
 		if mustReload || isReloadUnconfirmed(v, h) {
 			reloaded = append(reloaded, h)
@@ -261,7 +260,8 @@ func WhyLoginIsNotLoaded(v view.View, c plan.ClientCredentials) string {
 	reload := v.Admin.Clients.Patroni[c.Host]
 	hasWorked := isReloadable && reload.Sum != ""
 	for _, file := range client.Files(h.Facts) {
-		wasReloaded := hasWorked && reload.ReloadedAt.Add(h.Skew).After(h.Facts.Files[file].Changed)
+		changed := v.Admin.Clients.SettingsChangedAt(h, file)
+		wasReloaded := hasWorked && reload.ReloadedAt.Add(h.Skew).After(changed)
 		if !wasReloaded && StartedAfterChange(c.Host, client.Unit, file)(v) != nil {
 			return fmt.Sprintf("%s was started before %s was changed", client.Unit, file)
 		}

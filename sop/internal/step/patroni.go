@@ -4,16 +4,14 @@ package step
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
@@ -70,17 +68,22 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 		if !r.include(v, a) {
 			continue
 		}
+		if !c.ReloadsPatroni {
+			r.add(view.PatroniConf, []string{h}, refreshPatroni(a))
+			continue
+		}
+		a.BeforeReload = true
 		if h == p.Leader && len(reloaded) > 0 { // check the replicas before the primary is updated
 			r.add(view.PatroniConf, reloaded, waitForPostgres(p, reloaded))
 			checked = len(reloaded)
 		}
-		r.add(view.PatroniConf, []string{h}, refreshStep(a))
+		r.add(view.PatroniConf, []string{h}, refreshPatroni(a))
 		was, stale := v.Admin.Clients.Patroni[h], guard.EndpointsCurrent(a)(v) != nil
 		switch {
 		case !v.UnitRuns(h, v.HostOrZero(h).PatroniClient().Unit) && !mayStartPatroni:
 			continue // it reads its file when it starts
 		case stale || isReloadPending(v, h):
-			r.add(view.PatroniConf, []string{h}, plan.Step{
+			r.addPlannedReload(v, plan.Step{
 				ID:    plan.StepReloadPatroni,
 				Title: "reload Patroni",
 				Host:  h,
@@ -89,7 +92,6 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 				Needs: []plan.Safeguard{PostgresHealthy(p)},
 			}.Reading(fact.OtherHosts(p.Hosts...)))
 			r.Needs = append(r.Needs, PostgresHealthy(p))
-			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
 		case was.ReloadedAt.IsZero() || v.Taken.Sub(was.ReloadedAt) > RecheckWindow:
 			continue
 		}
@@ -101,17 +103,32 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 	return r
 }
 
-// startedSinceChange reports whether a client runs, and has started since its file last changed.
-func startedSinceChange(h view.HostView, c clients.Client) bool {
-	u, f := h.Facts.Units[c.Unit], h.Facts.Files[c.Path]
-	return u.Runs() && !f.Changed.IsZero() && u.Since.After(f.Changed)
+// refreshPatroni returns the step that edits Patroni's file. It reads the file back and parses it, because
+// nothing else may do so before Patroni's next start.
+func refreshPatroni(a plan.Refresh) plan.Step {
+	file := plan.RefreshPath(a)
+	parses := guard.OnPath(a.Host, file, func(_ view.View, facts host.Facts) error {
+		if _, err := config.PatroniEndpoints(facts.Files[file].Content); err != nil {
+			return fmt.Errorf("%s on %s cannot be parsed: %w", file, a.Host, err)
+		}
+		return nil
+	})
+	s := refreshStep(a)
+	s.Until = plan.All(s.Until, parses)
+	return s
+}
+
+// startedSinceChange reports whether a client runs, and has started since its settings last changed.
+func startedSinceChange(v view.View, h view.HostView, c clients.Client) bool {
+	u, changed := h.Facts.Units[c.Unit], v.Admin.Clients.SettingsChangedAt(h, c.Path)
+	return u.Runs() && !changed.IsZero() && u.Since.After(changed)
 }
 
 // isReloadPending reports whether etcdrill has edited Patroni's file, and Patroni has neither
 // been reloaded nor started since.
 func isReloadPending(v view.View, name string) bool {
 	h := v.HostOrZero(name)
-	return v.Admin.Clients.Patroni[name].Owed && !startedSinceChange(h, h.PatroniClient())
+	return v.Admin.Clients.Patroni[name].Owed && !startedSinceChange(v, h, h.PatroniClient())
 }
 
 // wasReloaded holds when Patroni's file is up to date, and Patroni has been reloaded since or is
@@ -181,7 +198,7 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 				continue
 			}
 			reload := v.Admin.Clients.Patroni[h]
-			if startedSinceChange(hv, hv.PatroniClient()) && reload.Owed {
+			if startedSinceChange(v, hv, hv.PatroniClient()) && reload.Owed {
 				continue // it needed no reload
 			}
 			if reload.Owed || reload.ReloadedAt.IsZero() {
@@ -216,46 +233,6 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 			}
 		},
 	})
-}
-
-// ReloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
-// as that can be known. It returns nil if no difference is known, if a reload is already pending,
-// or if the file has not changed since etcdrill last reloaded Patroni.
-func ReloadWarnings(v view.View, name string) []advice.Note {
-	h := v.HostOrZero(name)
-	content := h.Facts.Files[h.PatroniClient().Path].Content
-	sum := sha256.Sum256(content)
-	was := v.Admin.Clients.Patroni[name]
-	if was.Owed || was.Sum == hex.EncodeToString(sum[:]) {
-		return nil
-	}
-	var seen []string
-	m, err := v.PatroniStatusOn(name)
-	f := h.ManagedPatroni()
-	if err == nil {
-		c, _ := dcs.ParseCluster(h.Facts.HTTP[v.PatroniRESTURL(h, "cluster")].Body)
-		differs := func(what, file, runs string) {
-			if file != "" && runs != "" && file != runs {
-				seen = append(seen, fmt.Sprintf("%s is %s in the file and %s in the running Patroni", what, file, runs))
-			}
-		}
-		differs("scope", f.Scope, m.Scope)
-		differs("name", f.Name, m.Name)
-		for _, l := range c.Members {
-			if l.Name == m.Name && l.Name != "" {
-				host, _, _ := net.SplitHostPort(f.PostgresConnect)
-				differs("postgresql.connect_address", host, l.Host)
-			}
-		}
-		if len(m.Pending) > 0 {
-			seen = append(seen, "PostgreSQL has a pending restart for "+strings.Join(m.Pending, ", "))
-		}
-	}
-	if len(seen) == 0 {
-		return nil
-	}
-	return []advice.Note{advice.NoteOn(name, "reloading Patroni on %s also activates the other changes in %s. "+
-		"Known differences: %s", name, h.PatroniClient().Path, strings.Join(seen, "; "))}
 }
 
 // PatroniInstanceName returns the name of the instance on a host, for messages.

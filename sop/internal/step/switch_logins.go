@@ -86,8 +86,7 @@ func (s LoginSwitch) switchPatronis(r *EndpointUpdate, v view.View, p health.Pos
 			}
 			reload := reloadForLogin(c, p, PostgresHealthy(p))
 			reload.Until = s.isLoadedBy(c)
-			r.add(view.PatroniConf, []string{h}, reload)
-			r.warn(view.PatroniConf, h, ReloadWarnings(v, h)...)
+			r.addPlannedReload(v, reload)
 			reloaded = append(reloaded, h)
 			unchecked = append(unchecked, h)
 		}
@@ -153,7 +152,7 @@ func (s LoginSwitch) patronisHaveSwitched(p health.PostgresView, hosts []string)
 					return err
 				}
 			}
-			if h := v.HostOrZero(name); !startedSinceChange(h, h.PatroniClient()) {
+			if h := v.HostOrZero(name); !startedSinceChange(v, h, h.PatroniClient()) {
 				told = append(told, name)
 			}
 		}
@@ -167,7 +166,7 @@ func (s LoginSwitch) isInUseBy(v view.View, c plan.ClientCredentials) error {
 		return err
 	}
 	h := v.HostOrZero(c.Host)
-	if !h.RunsClient(c.Client) || startedSinceChange(h, c.Client) {
+	if !h.RunsClient(c.Client) || startedSinceChange(v, h, c.Client) {
 		return nil
 	}
 	if c.Client != h.PatroniClient() {

@@ -97,13 +97,13 @@ func OtherCARemoved(f plan.PEMFile) plan.Condition {
 // StartedAfterChange holds when a unit on a host was started after the given files last changed, or
 // is not running. In both cases it has read the files or will read them.
 func StartedAfterChange(name, unit string, paths ...string) plan.Condition {
-	return guard.OnHost(name, func(_ view.View, facts host.Facts) error {
+	return guard.OnHost(name, func(v view.View, facts host.Facts) error {
 		u := facts.Units[unit]
 		if !u.Runs() {
 			return nil
 		}
 		for _, p := range paths {
-			if f := facts.Files[p]; p != "" && f.Exists && !u.Since.After(f.Changed) {
+			if p != "" && facts.Files[p].Exists && !u.Since.After(v.Admin.Clients.SettingsChangedAt(v.HostOrZero(name), p)) {
 				return fmt.Errorf("%s on %s was started before %s was changed, and reads that file only at startup",
 					strings.TrimSuffix(unit, ".service"), name, p)
 			}

@@ -38,7 +38,7 @@ func VIPRunningEndpoints(v view.View, name string) []string {
 		return edits[0].Before
 	case k > 0: // it started between the previous edit and this one
 		return commonEndpoints(edits[k-1].After, edits[k].Before)
-	case startedSinceChange(v.HostOrZero(name), plan.VIPManagerClient(v.HostOrZero(name))):
+	case startedSinceChange(v, v.HostOrZero(name), plan.VIPManagerClient(v.HostOrZero(name))):
 		return now
 	}
 	return commonEndpoints(edits[len(edits)-1].After, now)

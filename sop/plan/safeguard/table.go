@@ -615,6 +615,11 @@ var topics = []struct {
 			"a Patroni does not see the leader key",
 		Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
 	}, {
+		Name: "patroni-edits",
+		Checks: "refuses a planned reload of Patroni that would also activate another edit of its file. It sees edits " +
+			"of `postgresql.pg_hba`, `postgresql.connect_address`, `scope` and `name`",
+		Risk: "those edits take effect; new rules in pg_hba can lock an application out of PostgreSQL",
+	}, {
 		Name:   "vip-manager-version",
 		Checks: "refuses to restart a vip-manager that is older than version 2",
 		Risk:   "vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down",

@@ -30,18 +30,7 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 	r := d.clientRecordOn(name)
 	switch file {
 	case h.PatroniClient().Path:
-		if bytes.Equal(h.Facts.Files[h.PatroniClient().Path].Content, after) {
-			return nil
-		}
-		if r.Patroni == nil {
-			r.Patroni = map[string]view.PatroniRecord{}
-		}
-		p := r.Patroni[name]
-		p.Owed = true
-		r.Patroni[name] = p
-		if start := health.PatroniStartOn(v, name); start.UseProxies && start.PID != 0 {
-			r.Started = view.MergeFacts(r.Started, map[string]view.PatroniStart{name: start})
-		}
+		return d.recordPatroniEdit(name, v, after, true)
 	case plan.VIPManagerClient(h).Path:
 		old, err := config.VIPManagerEndpoints(h.Facts.Files[plan.VIPManagerClient(h).Path].Content)
 		if err != nil {
@@ -69,6 +58,46 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 	default:
 		return nil
 	}
+	return d.writeClientRecordOn(name, r)
+}
+
+// RecordListEdit is RecordEdit for new endpoints that no reload of Patroni follows.
+func (d Dir) RecordListEdit(name, file string, v view.View, after []byte) error {
+	if file != v.HostOrZero(name).PatroniClient().Path {
+		return d.RecordEdit(name, file, v, after, false)
+	}
+	d.Updates.Lock()
+	defer d.Updates.Unlock()
+	return d.recordPatroniEdit(name, v, after, false)
+}
+
+// recordPatroniEdit needs d.Updates to be locked.
+func (d Dir) recordPatroniEdit(name string, v view.View, after []byte, owesReload bool) error {
+	h := v.HostOrZero(name)
+	file := h.PatroniClient().Path
+	before := h.Facts.Files[file].Content
+	if bytes.Equal(before, after) {
+		return nil
+	}
+	r := d.clientRecordOn(name)
+	p := r.Patroni[name]
+	p.Owed = p.Owed || owesReload
+	p.ListEdit = view.ListEdit{}
+	start := health.PatroniStartOn(v, name)
+	if start.UseProxies && start.PID != 0 { // it keeps the old list until it is restarted
+		r.Started = view.MergeFacts(r.Started, map[string]view.PatroniStart{name: start})
+	}
+	if !start.UseProxies && !owesReload {
+		p.ListEdit = view.ListEdit{
+			Before:          view.FileSum(before),
+			After:           view.FileSum(after),
+			SettingsChanged: v.Admin.Clients.SettingsChangedAt(h, file),
+		}
+		if p.Sum == p.ListEdit.Before {
+			p.Sum = p.ListEdit.After
+		}
+	}
+	r.Patroni = view.MergeFacts(r.Patroni, map[string]view.PatroniRecord{name: p})
 	return d.writeClientRecordOn(name, r)
 }
 

@@ -1,8 +1,6 @@
 package diagnose
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,6 +21,7 @@ import (
 // A siteClient is a Patroni or a vip-manager on its host.
 type siteClient struct {
 	clients.Client
+	edits   view.ClientRecord
 	host    view.HostView
 	row     census.Instance // zero for vip-manager
 	results clientResults
@@ -60,7 +59,7 @@ func clientsOf(v view.View) siteClients {
 
 // withFile returns the client that reads a file on a host.
 func (s siteClients) withFile(name, file string) siteClient {
-	c := siteClient{host: s.view.HostOrZero(name), results: s.results()[clientFile{name, file}]}
+	c := siteClient{edits: s.view.Admin.Clients, host: s.view.HostOrZero(name), results: s.results()[clientFile{name, file}]}
 	for _, found := range slices.Concat(c.host.FoundClients, startedClients(c.host)) {
 		if found.Path == file && c.Path == "" {
 			c.Client = found
@@ -77,7 +76,7 @@ func (c siteClient) changedFile() (file string, at time.Time) {
 	facts := c.host.Facts
 	unit := facts.Units[c.Unit]
 	for _, name := range slices.Concat(c.Files(facts), unit.EnvFiles, []string{unit.Path}, unit.DropIns) {
-		changed := facts.Files[name].Changed
+		changed := c.edits.SettingsChangedAt(c.host, name)
 		if !unit.Since.IsZero() && changed.After(unit.Since) && changed.After(at) {
 			file, at = name, changed
 		}
@@ -201,7 +200,7 @@ func (s siteClients) primaryWithoutEtcd(c siteClient) string {
 		if !isOther || r.Config.Prefix != c.row.Config.Prefix {
 			continue
 		}
-		other := siteClient{Client: r.Config.Client, host: s.view.HostOrZero(r.Host), row: r}
+		other := siteClient{Client: r.Config.Client, host: s.view.HostOrZero(r.Host), row: r, edits: s.view.Admin.Clients}
 		if other.isPrimary() && (!other.usesEtcd() || r.Key.IsAbsent()) {
 			return r.Host
 		}
@@ -264,8 +263,7 @@ func (s siteClients) explainByUnloadedFile(f *advice.Finding, c siteClient) bool
 // mayLackLogin reports whether etcd requires the login in a Patroni's file, and a reload may apply it.
 func (s siteClients) mayLackLogin(c siteClient) bool {
 	isRequired, _ := s.view.AuthEnabled()
-	sum := sha256.Sum256(c.host.Facts.Files[c.Path].Content)
 	record := s.view.Admin.Clients.Patroni[c.host.Name]
-	wasReloaded := !record.Owed && record.Sum == hex.EncodeToString(sum[:])
+	wasReloaded := !record.Owed && record.Sum == view.FileSum(c.host.Facts.Files[c.Path].Content)
 	return isRequired && c.row.Config.Etcd.User != "" && s.mayReload(c) && !wasReloaded && !s.mayBePromotedUnchecked(c)
 }

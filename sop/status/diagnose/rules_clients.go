@@ -172,7 +172,7 @@ type outdatedFile struct {
 // findOutdatedFiles leaves out the configuration of a member that is down: its failure has
 // another cause.
 func findOutdatedFiles(v view.View) (all []outdatedFile) {
-	for _, step := range step.UpdateEndpoints(v, plan.EndpointChange{}).Steps() {
+	for _, step := range step.UpdateEndpoints(v, plan.EndpointChange{ReloadsPatroni: true}).Steps() {
 		if step.ID == plan.StepRollBackVIPManager || step.ID == plan.StepRestartAfterRollback { // these judge the VIP, not the file
 			continue
 		}

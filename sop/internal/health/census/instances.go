@@ -111,7 +111,7 @@ func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherC
 	if i.MainPID(h.Facts) != 0 || r.Answer.IsPresent() {
 		r.Process = present("running")
 		r.isSettled = !r.isOtherProgram() && hasSettled(h, i)
-		r.wasEdited = hasNewerFile(h, i)
+		r.wasEdited = hasNewerFile(v, h, i)
 	}
 	return r
 }
@@ -134,9 +134,9 @@ func (r Instance) ListsUnknownMembers() bool {
 }
 
 // hasNewerFile reports whether a file of an instance has changed since its unit has started it.
-func hasNewerFile(h view.HostView, i clients.PatroniInstance) bool {
+func hasNewerFile(v view.View, h view.HostView, i clients.PatroniInstance) bool {
 	started := h.Facts.Units[i.Unit].Since
-	isNewer := func(file string) bool { return h.Facts.Files[file].Changed.After(started) }
+	isNewer := func(file string) bool { return v.Admin.Clients.SettingsChangedAt(h, file).After(started) }
 	return !started.IsZero() && slices.ContainsFunc(i.Files(h.Facts), isNewer)
 }
 

@@ -48,14 +48,11 @@ type HBARule struct {
 var hbaRule = regexp.MustCompile(`(?m)(?:^|,)[ \t]*host\w*\s+(\S+)\s+(\S+)\s+(\S+)\s+([0-9.]*)`)
 
 // HBARules returns the instance's rules, and the place to edit them. file is the content of its HBAFile.
-func (i PatroniInstance) HBARules(facts host.Facts, file []byte) (rules []HBARule, place string) {
-	values, _ := i.patroniSettings(facts)                                                           // Unreadable has the error
-	if i.HBAFile() != path.Join(cmp.Or(i.ConfigDir, i.DataDir), "pg_hba.conf") && i.hbaFile != "" { // Patroni then ignores pg_hba
-		delete(values, "postgresql.pg_hba")
-	}
-	text := cmp.Or(values["postgresql.pg_hba"], string(file))
+func (i PatroniInstance) HBARules(file []byte) (rules []HBARule, place string) {
+	text := string(file)
 	switch {
-	case values["postgresql.pg_hba"] != "":
+	case i.WritesHBAFile():
+		text = i.hbaRules
 		place = cmp.Or(i.Dir, i.Path)
 	case strings.Contains(text, "overwritten by Patroni"):
 		place = "Patroni's dynamic configuration (which you can edit once etcd serves)"

@@ -36,6 +36,7 @@ type PatroniInstance struct {
 	ConfigName, PostgresName, PgCtlName string
 	SocketDir                           string // the first of unix_socket_directories; "" if the local configuration has none
 	hbaFile                             string // see HBAFile
+	hbaRules                            string // postgresql.pg_hba, joined by commas
 	// PostgresConnect is the advertised host:port of PostgreSQL.
 	PostgresConnect string
 	// NoFailover is set if its tags forbid a promotion.
@@ -226,6 +227,7 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 	i.PostgresName = s["postgresql.bin_name.postgres"]
 	i.PgCtlName = s["postgresql.bin_name.pg_ctl"]
 	i.hbaFile = s["postgresql.parameters.hba_file"]
+	i.hbaRules = s["postgresql.pg_hba"]
 	i.SocketDir, _, _ = strings.Cut(s["postgresql.parameters.unix_socket_directories"], ",")
 	i.Unfollowed = s.unfollowedKeys(i.Store)
 	i.PostgresConnect = s["postgresql.connect_address"]

@@ -159,7 +159,7 @@ var patroniKeys = []patroniKey{
 	ignore("postgresql.custom_conf", "", "`postgresql.conf` includes that file, and has `primary_conninfo` itself"),
 	follow("postgresql.parameters.hba_file", "", "the file that is searched for old addresses"),
 	follow("postgresql.parameters.unix_socket_directories", "", "the socket in a printed `psql` command"),
-	follow("postgresql.pg_hba", "", "the rules that are searched for old addresses, in place of that file"),
+	follow("postgresql.pg_hba", "", "the rules that are searched for old addresses, in place of that file, and compared with it before a reload"),
 	follow("postgresql.listen", "POSTGRESQL_LISTEN", "checked for old addresses"),
 	follow("postgresql.connect_address", "POSTGRESQL_CONNECT_ADDRESS", "the address by which other instances know it"),
 	follow("postgresql.name", "", "the instance's name, if there is none at the top of the file"),

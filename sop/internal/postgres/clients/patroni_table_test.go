@@ -113,7 +113,7 @@ func knownFrom(env []string, files ...string) string {
 	}
 	facts := answers(hostWith("/srv", contents, env...), nil)
 	i := Find(facts, nil)[0].Patroni(facts)
-	rules, _ := i.HBARules(facts, nil)
+	rules, _ := i.HBARules(nil)
 	derived := fmt.Sprint(rules, i.AddressesIn(facts, "postgresql.listen"), i.LogFiles(facts))
 	i.Client, i.Ctl = Client{}, CtlContext{}
 	return fmt.Sprintf("%+v %s", i, derived)
