@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -48,6 +49,9 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		pages := []string{v.PatroniRESTURL(h, "patroni")} // readPatroniPages asks for the other pages
 		for _, i := range h.PatroniInstances() {
 			pages = append(pages, view.InstanceURL(v, h, i, "patroni"))
+			if i.DataDir != "" {
+				member.Extend(&need, pgdata.HistoryQuestion(h.Facts, i.Location()))
+			}
 			if i.WritesHBAFile() && i.HBAFile() != "" {
 				need.Files = append(need.Files, i.HBAFile())
 			}

@@ -30,7 +30,8 @@ const (
 
 // SwitchOver moves each PostgreSQL primary away from a host, and does nothing if the host has none. It waits until
 // a replica has caught up, and asks Patroni for a switchover. Patroni makes its own checks, and promotes the replica
-// with the most WAL. The step ends when the new primary accepts writes, and the old one streams from it.
+// with the most WAL. If a replica's timeline has another history than the primary's, the request names a different
+// one. The step ends when the new primary accepts writes, and the old one streams from it.
 //
 // It has the safeguard not-primary. That refuses the run before its first change if a primary cannot be moved: its
 // cluster is paused, has a fence or a scheduled switchover, or has no streaming replica that may be promoted. It
@@ -209,7 +210,7 @@ func (w *switchover) moveAway(ctx context.Context, v view.View, cluster database
 	if err := cluster.checkReplicas(m.position); err != nil {
 		return err
 	}
-	m.reply = w.request(ctx, v, cluster)
+	m.reply = w.request(ctx, v, cluster, cluster.candidate(m.position))
 	if errors.Is(m.reply, probe.ErrPrecondition) { // for example, it has not chosen a synchronous standby yet
 		return m.reply
 	}
@@ -222,13 +223,16 @@ func (w *switchover) isWaived(waived []string) bool {
 	return slices.Contains(waived, name) || slices.Contains(waived, safeguard.OnHost(name, w.host))
 }
 
-// request names no candidate: Patroni would promote that one even if another replica had received more.
-func (w *switchover) request(ctx context.Context, v view.View, cluster database) error {
+// request asks Patroni for the switchover. The candidate may be empty.
+func (w *switchover) request(ctx context.Context, v view.View, cluster database, candidate string) error {
 	h, err := w.e.site.HostConn(v.Spec(w.host))
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(map[string]string{"leader": nameOf(cluster.own)})
+	body, err := json.Marshal(struct {
+		Leader    string `json:"leader"`
+		Candidate string `json:"candidate,omitempty"`
+	}{nameOf(cluster.own), candidate})
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,8 @@ import (
 type database struct {
 	own    health.InstanceState
 	others []health.InstanceState
+	// otherHistories says, by the name of each replica that has left the history of own, what shows that.
+	otherHistories map[string]string
 	// unread are the hosts that the inventory has for the cluster, and that could not be inspected.
 	unread []string
 	// fenced are the hosts of the instances that a repair keeps from being promoted.
@@ -35,9 +37,10 @@ func clustersOn(v view.View, name string) (all []database) {
 	own := v.HostOrZero(name)
 	for _, config := range own.PatroniInstances() {
 		d := database{
-			own:          health.InstanceStateOn(v, own, config),
-			usesThisEtcd: plan.InstanceMayUseCluster(v, own, config),
-			startCluster: plan.CommandLine(v, advice.Run(advice.TargetStartCluster)),
+			otherHistories: map[string]string{},
+			own:            health.InstanceStateOn(v, own, config),
+			usesThisEtcd:   plan.InstanceMayUseCluster(v, own, config),
+			startCluster:   plan.CommandLine(v, advice.Run(advice.TargetStartCluster)),
 		}
 		for _, h := range v.Hosts {
 			d.addInstancesOn(v, h)
@@ -62,8 +65,15 @@ func (d *database) addInstancesOn(v view.View, h view.HostView) {
 			d.fenced = append(d.fenced, h.Name)
 		}
 		if h.Name != d.own.Host || config.Path != d.own.Config.Path {
-			d.others = append(d.others, health.InstanceStateOn(v, h, config))
+			d.addOther(v, health.InstanceStateOn(v, h, config))
 		}
+	}
+}
+
+func (d *database) addOther(v view.View, other health.InstanceState) {
+	d.others = append(d.others, other)
+	if seen := health.DescribeOtherHistory(v, other, d.own); seen != "" {
+		d.otherHistories[nameOf(other)] = seen
 	}
 }
 
@@ -91,6 +101,7 @@ func (d database) isManaged() bool { return d.own.Report.Answers() && !d.own.Rep
 // obstacle returns a reason against a switchover that waiting does not remove.
 func (d database) obstacle(request dcs.Failover) error {
 	isCandidate := func(i health.InstanceState) bool { return !i.Report.Tags.ForbidPromotion() }
+	isSoundCandidate := func(i health.InstanceState) bool { return isCandidate(i) && d.otherHistories[nameOf(i)] == "" }
 	var why string
 	switch {
 	case d.own.Report.Paused:
@@ -104,6 +115,8 @@ func (d database) obstacle(request dcs.Failover) error {
 		why = "the inventory has no replica of it; add one first"
 	case len(d.unread) == 0 && !slices.ContainsFunc(d.others, isCandidate):
 		why = "each replica has the tag nofailover, or failover_priority 0; remove that from one of them"
+	case len(d.unread) == 0 && !slices.ContainsFunc(d.others, isSoundCandidate):
+		why = "each replica that may be promoted has other rows than the primary; status says how to replace their data"
 	case d.own.Config.REST.HasWrongLogin:
 		why = "ctl.authentication in " + d.own.Config.Path + " is not the login of its REST API; correct that first"
 	default:
@@ -146,12 +159,34 @@ func (d database) checkReplica(replica health.InstanceState, position int64) err
 		return errors.New("has no Patroni that answers")
 	case replica.Report.Tags.ForbidPromotion():
 		return errors.New("has the tag nofailover")
+	case d.otherHistories[nameOf(replica)] != "":
+		return errors.New("has other rows: " + d.otherHistories[nameOf(replica)])
 	case at < 0:
 		return errors.New("does not stream from the primary")
 	case replica.Report.Written < position:
 		return fmt.Errorf("lacks %d bytes of WAL", position-replica.Report.Written)
 	}
 	return nil
+}
+
+// candidate returns the replica that the request has to name, or "" if Patroni may choose. Patroni knows best which
+// has received the most, but it does not see that one has other rows.
+func (d database) candidate(position int64) string {
+	if len(d.otherHistories) == 0 {
+		return ""
+	}
+	var ready []string
+	for _, replica := range d.others {
+		if d.checkReplica(replica, position) == nil {
+			ready = append(ready, nameOf(replica))
+		}
+	}
+	for _, s := range d.own.Report.Senders { // in synchronous mode, Patroni accepts no other
+		if s.IsSynchronous() && slices.Contains(ready, s.Name) {
+			return s.Name
+		}
+	}
+	return cmp.Or(ready...)
 }
 
 // checkNewPrimary returns nil if another instance leads, and the former primary follows it. A reboot could

@@ -56,6 +56,31 @@ func TestSwitchOverMovesThePrimaryOnce(t *testing.T) {
 	})
 }
 
+func TestSwitchOverAvoidsAReplicaWithOtherRows(t *testing.T) {
+	switchOverWith := func(diverged []string, check func(pg *fake.Postgres, err error)) {
+		onDatabase(t, []string{a, b, c}, func(s *site, pg *fake.Postgres) {
+			pg.Timeline = 2
+			for _, host := range []string{a, b, c} {
+				s.patroni(host).LayHistory(2, "1\t0/50\tno recovery target specified\n")
+			}
+			for _, host := range diverged {
+				s.patroni(host).LayHistory(2, "1\t0/30\tno recovery target specified\n")
+			}
+			check(pg, s.run(call{list: func(r *runbook.Runbook) { r.SwitchOver(a) }}).err)
+		})
+	}
+	for diverged, sound := range map[string]string{b: c, c: b} {
+		switchOverWith([]string{diverged}, func(pg *fake.Postgres, err error) {
+			require.NoError(t, err)
+			require.Equal(t, sound, pg.Leader)
+		})
+	}
+	switchOverWith([]string{b, c}, func(pg *fake.Postgres, err error) {
+		require.ErrorContains(t, err, "other rows than the primary")
+		require.Zero(t, pg.Switchovers)
+	})
+}
+
 func TestSwitchOverIsRefusedBeforeTheFirstChange(t *testing.T) {
 	for name, row := range map[string]struct {
 		hosts []string

@@ -2,6 +2,7 @@ package fake
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -34,12 +35,15 @@ func (pg *Postgres) senders() (all []dcs.Sender) {
 // switchOver answers POST /switchover. Like Patroni, it accepts a replica that lacks a little WAL.
 func (m *Machine) switchOver(body string) host.Reply {
 	pg := m.Patroni.Pg
-	var request struct{ Leader string }
+	var request struct{ Leader, Candidate string }
 	if json.Unmarshal([]byte(body), &request) != nil || m.Patroni.Paused {
 		return host.Reply{Status: 400}
 	}
 	var best *Machine
 	for _, replica := range pg.replicas() {
+		if request.Candidate != "" && request.Candidate != replica.Patroni.name {
+			continue
+		}
 		if p := replica.Patroni; !p.HasNoFailover() && (best == nil || p.Lacks < best.Patroni.Lacks) {
 			best = replica
 		}
@@ -61,4 +65,9 @@ func (m *Machine) switchOver(body string) host.Reply {
 		pg.Timeline++
 	})
 	return host.Reply{Status: 503, Body: []byte("Switchover status unknown after 20 seconds")}
+}
+
+// LayHistory gives the instance the history file of a timeline.
+func (m *Machine) LayHistory(timeline int, text string) {
+	m.Lay(fmt.Sprintf("/pg/data/pg_wal/%08X.history", timeline), "postgres", "postgres", 0o600, text)
 }

@@ -90,7 +90,7 @@ type Dir struct {
 	// Owner is the user who runs PostgreSQL.
 	Owner string
 	// Histories has the forks that lead to each timeline. The instance need not be on the newest one.
-	Histories map[int][]Fork
+	Histories Histories
 	Slots     []string
 	// Upstream is the address that a standby is set up to stream from; empty if there is none.
 	Upstream string
@@ -123,7 +123,7 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 		Config:          file(ConfigFile).Content,
 		ConfigSaved:     file(ConfigFile).Changed,
 		Owner:           file(ControlFile).Owner,
-		Histories:       map[int][]Fork{},
+		Histories:       Histories{},
 		StartsAsStandby: file(standbySignal).Exists || standbyMode.Match(file(recoveryConf).Content),
 	}
 	if _, asked := facts.Files[path.Join(dir, ControlFile)]; !asked {
