@@ -12,6 +12,8 @@
 // follows status. The first repair may be killed around the start of etcd, and nothing is done until the leader key
 // has expired. Each history logs the time from the first command to the first write.
 //
+// In some histories, a colleague on another admin host begins first. That run is suspended, and wakes up at the end.
+//
 // A failure prints the history in a form for -history.replay, in which keys may be left out:
 //
 //	go test ./scenarios/runs/pghistory -v -history.replay='victim=primary events=snapshot,switchover,lag'
@@ -21,6 +23,7 @@
 //   - No committed row and no slot is lost, unless a waiver gave up every host that had it.
 //   - A scope never has two primaries.
 //   - A primary that has outlasted an outage is not demoted by its repair.
+//   - A run that wakes up changes neither the etcd cluster nor a primary.
 //   - After a recovery or a status -check that exits with 0, writes through the VIP work.
 //   - Once every host can be read or was given up, the advice leads to working writes.
 //

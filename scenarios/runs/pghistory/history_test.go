@@ -29,6 +29,7 @@ type history struct {
 	outage    outage
 	mishap    mishap
 	abandoned repairPoint
+	suspended suspension
 }
 
 type (
@@ -121,7 +122,7 @@ func oneOf[T ~string](key string, field *T, values ...T) dimension {
 
 // dimensions lists the most harmless value of each dimension first. It is the default of parse.
 func (h *history) dimensions() []dimension {
-	return append(h.disasterDimensions(), h.outageDimensions()...)
+	return append(slices.Concat(h.disasterDimensions(), h.outageDimensions()), h.suspensionDimension())
 }
 
 func (h *history) disasterDimensions() []dimension {
@@ -164,6 +165,7 @@ func draw(seed uint64) history {
 	if seed%3 == 0 {
 		h.drawOutage(random)
 	}
+	h.drawSuspension(seed)
 	return h
 }
 
@@ -272,7 +274,7 @@ func parse(text string) (history, error) {
 	if len(given) > 0 {
 		return h, fmt.Errorf("unknown keys: %v", given)
 	}
-	return h, errors.Join(h.checkEvents(), h.checkOutage())
+	return h, errors.Join(h.checkEvents(), h.checkOutage(), h.checkSuspension())
 }
 
 func texts[T ~string](values []T) (all []string) {

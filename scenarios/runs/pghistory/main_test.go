@@ -154,7 +154,7 @@ func testHistory(ctx context.Context, t *testing.T, h history, etcdrill string) 
 	}
 
 	stopWatching := judge.watch(ctx)
-	err := admin.recoverSite(ctx)
+	err := admin.recoverBesideColleague(ctx)
 	if err == nil {
 		judge.checkEnd(ctx)
 	}

@@ -67,6 +67,9 @@ func (h history) inWords() string {
 	for _, e := range h.events {
 		lines = append(lines, eventWords[e])
 	}
+	if h.suspended != notSuspended {
+		lines = append(lines, suspensionWords[h.suspended])
+	}
 	if h.outage != noOutage {
 		lines = append(lines, outageWords[h.outage], mishapWords[h.mishap], abandonWords[h.abandoned], "The operator follows status.", killWords[h.killed])
 		return strings.TrimSpace(strings.Join(lines, "\n"))
