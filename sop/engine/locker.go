@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
-	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"

@@ -109,6 +109,7 @@ const (
 	PatroniKnows        = "patroni-knows"
 	ProxyKnows          = "proxy-knows"
 	PostgresSound       = "postgres-sound"
+	PatroniEdits        = "patroni-edits"
 	VIPManagerVersion   = "vip-manager-version"
 	VIPManagerFile      = "vip-manager-file"
 	VIPManagersRun      = "vip-managers-run"
