@@ -31,6 +31,10 @@ func TestAnEditAfterTheReview(t *testing.T) {
 		return procedure.ReloadConfig{Settings: true, Restart: true}
 	}
 	member, database := fake.Hosts[1], fake.PgHosts[1]
+	reload := func(g *fake.Rig) plan.Procedure {
+		g.ShortenPatroniLists(database)
+		return procedure.ReloadConfig{}
+	}
 	for _, c := range []struct {
 		name      string
 		procedure func(*fake.Rig) plan.Procedure
@@ -42,8 +46,9 @@ func TestAnEditAfterTheReview(t *testing.T) {
 		{"a comment before a restart", restart, appendTo(member, config.ConfPath, "# see CHG-1234"), false},
 		{"Patroni's file before a restart", restart, appendTo(database, config.PatroniPath, "watchdog: {mode: required}"), false},
 		{"another setting before a rollout", rollOut, appendTo(member, config.ConfPath, "max-txn-ops: 7"), true},
-		{"Patroni's file before its reload", add, appendTo(database, config.PatroniPath, "watchdog: {mode: required}"), true},
-		{"a comment there", add, appendTo(database, config.PatroniPath, "# see CHG-1234"), false},
+		{"Patroni's file before its reload", reload, appendTo(database, config.PatroniPath, "watchdog: {mode: required}"), true},
+		{"the same without a reload", add, appendTo(database, config.PatroniPath, "watchdog: {mode: required}"), false},
+		{"a comment before its reload", reload, appendTo(database, config.PatroniPath, "# see CHG-1234"), false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-// withPostgresClusters starts three members, and n PostgreSQL clusters of two hosts.
+// withPostgresClusters starts three members, and n PostgreSQL clusters of two hosts that need a reload.
 func withPostgresClusters(g *fake.Rig, n int) (all []*fake.Postgres) {
 	g.UpWith()
 	clusters := map[string][]string{}
@@ -27,6 +27,9 @@ func withPostgresClusters(g *fake.Rig, n int) (all []*fake.Postgres) {
 	}
 	g.Write(fake.WithPostgres(3, nil, clusters))
 	time.Sleep(15 * time.Second)
+	for _, hosts := range clusters {
+		g.ShortenPatroniLists(hosts...)
+	}
 	return all
 }
 
@@ -34,7 +37,7 @@ func hasReloaded(g *fake.Rig, pg *fake.Postgres) bool {
 	m := g.World.Machines[pg.Leader]
 	endpoints, err := config.PatroniEndpoints([]byte(m.Patroni.Read))
 	require.NoError(g.T, err)
-	return len(endpoints) == 4
+	return len(endpoints) == 3
 }
 
 // The times are those of the fakes' own clock.
@@ -45,7 +48,7 @@ func TestPostgresClustersInParallel(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			clusters := withPostgresClusters(g, n)
 			op := g.Operator()
-			res, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+			res, err := op.Do(procedure.ReloadConfig{})
 			require.NoError(g.T, err, op.Transcript())
 			for _, pg := range clusters {
 				require.True(g.T, hasReloaded(g, pg), pg.Name)
@@ -64,10 +67,10 @@ func TestFailureOfOnePostgresCluster(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			clusters := withPostgresClusters(g, len(reloaded))
 			clusters[failing].Upset = func(p *fake.Postgres, _ *fake.Machine) { p.Timeline++ }
-			_, err := g.Operator().Do(procedure.AddMember{Host: fake.Hosts[3]})
+			_, err := g.Operator().Do(procedure.ReloadConfig{})
 			require.ErrorContains(g.T, err, "is on timeline")
 			require.False(g.T, hasReloaded(g, clusters[failing]), "its primary is left alone")
-			_, err = g.Operator().Do(procedure.AddMember{Host: fake.Hosts[3]})
+			_, err = g.Operator().Do(procedure.ReloadConfig{})
 			require.Error(g.T, err, "a second run goes on with the same cluster")
 			for i, pg := range clusters {
 				if i != failing {

@@ -84,7 +84,7 @@ func TestEveryActionPassesTheGate(t *testing.T) {
 	}
 }
 
-func TestWhichActionsNeedTheLockInTheCluster(t *testing.T) {
+func TestWhichActionsNeedTheLock(t *testing.T) {
 	row := func(situation string, site *Site, change func(r *run), want bool) {
 		r := newStubRun(t, site.View())
 		r.observer.Run().Lock.Store(nil)
@@ -93,7 +93,7 @@ func TestWhichActionsNeedTheLockInTheCluster(t *testing.T) {
 		require.Equal(t, want, err != nil, "%s: %v", situation, err)
 	}
 	row("a step during an election", Voters(3).Unconfirmed(), func(*run) {}, true)
-	row("a plan without a cluster", Voters(3), func(r *run) { r.plan.NoCluster = true }, false)
+	row("a plan without a cluster", Voters(3), func(r *run) { r.plan.NoCluster = true }, true)
 	row("one that only reads", Voters(3), func(r *run) { r.plan.ReadOnly = true }, false)
 }
 
@@ -141,18 +141,6 @@ func TestTrialStartClaimsOnlyTheRollbacksThatItSees(t *testing.T) {
 	r = newStubRun(t, Voters(3).View())
 	require.Empty(t, r.trials().tryOtherChanges(t.Context(), r.view, []string{C}), "nothing was replaced there")
 	require.Empty(t, r.recorded(C, changeOnC(editsConf)).trials().tryOtherChanges(t.Context(), r.view, []string{C}), "the change stays")
-}
-
-func TestWhichPlansCheckTheLock(t *testing.T) {
-	checks := func(pl plan.Plan) bool {
-		r := newStubRun(t, Voters(3).View())
-		r.setPlan(pl)
-		r.observer.Run().Lock.Store(nil)
-		return r.checkLock(t.Context(), batchOf(notDone)) != nil
-	}
-	require.True(t, checks(plan.Plan{}))
-	require.True(t, checks(plan.Plan{NoCluster: true}))
-	require.False(t, checks(plan.Plan{ReadOnly: true}), "it has none")
 }
 
 func TestLockOfARollbackWhileEtcdIsSilent(t *testing.T) {

@@ -92,7 +92,7 @@ func TestDryRunWithoutRootPromisesOnlyWhatTheRunDoes(t *testing.T) {
 		summary := strings.Join(strings.Fields(pl.Summary(v)), " ")
 		require.Equal(g.T, 1, strings.Count(summary, " root"), summary)
 		require.NotContains(g.T, summary, "restart vip-manager")
-		require.Regexp(g.T, "restarts: none; .* may restart: vip-manager on [^;]*, only if it runs with fewer", summary)
+		require.Regexp(g.T, "restarts: none may restart: vip-manager on [^;]*, only if it runs with fewer", summary)
 		require.Contains(g.T, summary, "the value for -expect")
 		require.Empty(g.T, pl.Digest(v))
 

@@ -152,7 +152,7 @@ func TestFailedReloadIsOnlyAWarning(t *testing.T) {
 			return fake.Fault{}
 		}
 		before, op := g.ClientFiles(), g.Operator()
-		dropEndpoint(g, fake.PgHosts[0])
+		g.ShortenPatroniLists(fake.PgHosts[0])
 		res := g.MustAs(op, procedure.ReloadConfig{})
 		g.ClientsName(before, 1, 2, 3)
 		require.Contains(g.T, op.Transcript(), `"ExecReload=/bin/kill -s HUP" in `+unit+":3")

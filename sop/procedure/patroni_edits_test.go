@@ -15,14 +15,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
-// dropEndpoint leaves the third member out of Patroni's file, so that reloadConfig has something to do.
-func dropEndpoint(g *fake.Rig, name string) {
-	m := g.World.Machines[name]
-	text, err := config.EditPatroni([]byte(m.Text(config.PatroniPath)), fake.ClientURLs(1, 2))
-	require.NoError(g.T, err)
-	m.Replace(config.PatroniPath, m.Text(config.PatroniPath), string(text))
-}
-
 // withHBA gives a host some rules in Patroni's file, and one in pg_hba.conf.
 func withHBA(g *fake.Rig, name, inPatronisFile string) {
 	m := g.World.Machines[name]
@@ -83,7 +75,7 @@ func TestPlannedReloadRefusesAPendingEdit(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.WithClients(3)
 				withHBA(g, replica, rules)
-				dropEndpoint(g, replica)
+				g.ShortenPatroniLists(replica)
 				test(g)
 			})
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
@@ -80,6 +81,7 @@ func TestWokenRestoreLeavesANewerClusterAlone(t *testing.T) {
 				g.UpWith()
 				g.LoseQuorum()
 				second := g.Other()
+				second.Runner.Waive = []string{safeguard.LivingQuorum} // the first run may have started its members
 				var newer uint64
 				s := suspendAt(g, g.Restore(time.Now()), id, func() {
 					dropHostLocks(g, fake.Hosts[:3]...)
@@ -173,7 +175,7 @@ func TestRunStopsForGoodIfAnotherHasItsHosts(t *testing.T) {
 }
 
 func TestKeyIsCheckedAfterTheJournalIsWritten(t *testing.T) {
-	for _, id := range []plan.StepID{plan.StepAddLearner, plan.StepStartEtcd} {
+	for _, id := range []plan.StepID{plan.StepAddLearner, plan.StepStart} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			var roles string
@@ -192,7 +194,7 @@ func TestKeyIsCheckedAfterTheJournalIsWritten(t *testing.T) {
 
 func TestWokenRepairLeavesPostgresAlone(t *testing.T) {
 	testenv.Slow(t)
-	ids := []plan.StepID{plan.StepTagPatroni, plan.StepStartEtcd, plan.StepStartPatroni, plan.StepRecordPatroniStart}
+	ids := []plan.StepID{plan.StepTagPatroni, plan.StepStart, plan.StepStartPatroni, plan.StepRecordPatroniStart}
 	for _, id := range ids {
 		onShop(t, fmt.Sprint("suspended at ", id), func(s shop) {
 			second := s.newAdminHost()

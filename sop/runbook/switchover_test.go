@@ -60,11 +60,8 @@ func TestSwitchOverAvoidsAReplicaWithOtherRows(t *testing.T) {
 	switchOverWith := func(diverged []string, check func(pg *fake.Postgres, err error)) {
 		onDatabase(t, []string{a, b, c}, func(s *site, pg *fake.Postgres) {
 			pg.Timeline = 2
-			for _, host := range []string{a, b, c} {
-				s.patroni(host).LayHistory(2, "1\t0/50\tno recovery target specified\n")
-			}
 			for _, host := range diverged {
-				s.patroni(host).LayHistory(2, "1\t0/30\tno recovery target specified\n")
+				s.patroni(host).Patroni.ForkedEarly = 8
 			}
 			check(pg, s.run(call{list: func(r *runbook.Runbook) { r.SwitchOver(a) }}).err)
 		})

@@ -114,3 +114,16 @@ func (g *Rig) LookedAt() string {
 	require.NoError(g.T, err)
 	return strings.Join(report.ReportOf(v).Findings, "\n")
 }
+
+// ShortenPatroniLists leaves only two members in the lists of some running Patronis, so that reloadConfig
+// has to edit and reload them.
+func (g *Rig) ShortenPatroniLists(names ...string) {
+	g.T.Helper()
+	for _, name := range names {
+		m := g.World.Machines[name]
+		text, err := config.EditPatroni([]byte(m.Text(config.PatroniPath)), ClientURLs(1, 2))
+		require.NoError(g.T, err)
+		m.Replace(config.PatroniPath, m.Text(config.PatroniPath), string(text))
+		m.Patroni.Read = string(text)
+	}
+}

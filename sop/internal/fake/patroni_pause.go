@@ -255,7 +255,8 @@ func (m *Machine) startPostgres() {
 func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	p := m.Patroni
 	isInDataDir := func(file string) bool { return strings.HasPrefix(file, pgDataDir+"/") }
-	if p == nil || (p.IsEmpty && !p.On) || !slices.ContainsFunc(q.Files, isInDataDir) {
+	isAsked := slices.ContainsFunc(q.Files, isInDataDir) || slices.ContainsFunc(q.Globs, isInDataDir)
+	if p == nil || (p.IsEmpty && !p.On) || !isAsked {
 		return
 	}
 	isPrimary := p.Pg.Leader == m.Name || p.Down && p.wasPrimary
@@ -271,7 +272,7 @@ func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	}
 	history := ""
 	for timeline := 2; timeline <= p.Pg.Timeline-p.Behind; timeline++ {
-		history += fmt.Sprintf("%d\t0/%X\tno recovery target specified\n", timeline-1, walEnd)
+		history += fmt.Sprintf("%d\t0/%X\tno recovery target specified\n", timeline-1, walEnd-p.ForkedEarly)
 		name := fmt.Sprintf("pg_wal/%08X.history", timeline)
 		files[name] = []byte(history)
 		if pattern := path.Join(pgDataDir, "pg_wal/*.history"); slices.Contains(q.Globs, pattern) {
@@ -281,7 +282,11 @@ func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	if pattern := path.Join(pgDataDir, "pg_replslot/*"); slices.Contains(q.Globs, pattern) {
 		f.Globs = view.MergeFacts(f.Globs, map[string][]string{pattern: p.Slots})
 	}
+	isWhole := slices.Contains(q.Files, path.Join(pgDataDir, pgdata.ControlFile))
 	for name, content := range files {
+		if !isWhole && !slices.Contains(q.Files, path.Join(pgDataDir, name)) {
+			continue
+		}
 		f.Files[path.Join(pgDataDir, name)] = host.File{Exists: true, Content: content, Owner: "postgres", Changed: p.ConfigSaved}
 	}
 }

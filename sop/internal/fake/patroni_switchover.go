@@ -2,7 +2,6 @@ package fake
 
 import (
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -65,9 +64,4 @@ func (m *Machine) switchOver(body string) host.Reply {
 		pg.Timeline++
 	})
 	return host.Reply{Status: 503, Body: []byte("Switchover status unknown after 20 seconds")}
-}
-
-// LayHistory gives the instance the history file of a timeline.
-func (m *Machine) LayHistory(timeline int, text string) {
-	m.Lay(fmt.Sprintf("/pg/data/pg_wal/%08X.history", timeline), "postgres", "postgres", 0o600, text)
 }

@@ -97,6 +97,7 @@ type patroniProcess struct {
 	hup           bool      // a reload is pending for the next loop
 	Phase         time.Time // start of the last loop; loops run every LoopWait
 	Seen          time.Time // last successful contact with etcd
+	ForkedEarly   int       // bytes by which its history files fork before those of the others
 	Behind        int       // number of timelines it is behind
 	Lacks         int       // WAL bytes not yet received
 	OtherRecords  bool      // its WAL has other bytes than that of the other instances

@@ -43,7 +43,7 @@ func TestAddMemberWithClients(t *testing.T) {
 		for i, h := range fake.PgHosts {
 			m := g.World.Machines[h]
 			require.Equal(g.T, pids[i], m.VIP.Pid, "its list is long enough")
-			require.Equal(g.T, m.Text(config.PatroniPath), m.Patroni.Read, "Patroni has read its file")
+			require.Equal(g.T, before[h+config.PatroniPath], m.Patroni.Read, "Patroni was not reloaded")
 			f := m.File(config.VIPManagerPath)
 			require.Equal(g.T, []any{"root", "postgres", os.FileMode(0o600)}, []any{f.Owner, f.Group, f.Mode})
 		}
@@ -56,11 +56,29 @@ func TestAddMemberWithClients(t *testing.T) {
 			}
 		}
 		require.Equal(g.T, "promote", strings.Fields(order[0])[0])
-		require.Equal(g.T, []string{"write " + fake.InfraHost, "write " + fake.PgHosts[1], "systemctl " + fake.PgHosts[1], "write " + fake.PgHosts[0], "systemctl " + fake.PgHosts[0], "write " + fake.PgHosts[1], "write " + fake.PgHosts[0]}, order[1:])
-		require.Contains(g.T, op.Transcript(), "has not contacted etcd since", "it waits for Patroni's next turn")
+		require.Equal(g.T, []string{"write " + fake.InfraHost, "write " + fake.PgHosts[1], "write " + fake.PgHosts[0], "write " + fake.PgHosts[1], "write " + fake.PgHosts[0]}, order[1:])
 		require.NotContains(g.T, op.Transcript(), "hush")
 		g.NothingToDo(procedure.AddMember{Host: fake.Hosts[3]})
 		g.NothingToDo(procedure.ReloadConfig{})
+	})
+}
+
+func TestReloadConfigReloadsTheReplicaFirst(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.ShortenPatroniLists(fake.PgHosts...)
+		from, op := len(g.World.Sent), g.Operator()
+		g.MustAs(op, procedure.ReloadConfig{})
+		var order []string
+		for _, s := range g.Acts(from) {
+			if strings.Contains(s, "patroni") {
+				order = append(order, strings.Fields(s)[0]+" "+s[strings.LastIndex(s, " ")+1:])
+			}
+		}
+		primary, replica := fake.PgHosts[0], fake.PgHosts[1]
+		require.Equal(g.T, []string{"write " + replica, "systemctl " + replica, "write " + primary, "systemctl " + primary}, order)
+		require.Equal(g.T, g.Content(primary, config.PatroniPath), g.World.Machines[primary].Patroni.Read)
+		require.Contains(g.T, op.Transcript(), "has not contacted etcd since", "it waits for Patroni's next turn")
 	})
 }
 
@@ -566,19 +584,19 @@ func TestUnhealthyPostgres(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.WithClients(3).Upset = upset
+				g.ShortenPatroniLists(fake.PgHosts...)
 				old := g.Content(fake.PgHosts[0], config.PatroniPath)
 				op := g.Operator()
-				_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+				_, err := op.Do(procedure.ReloadConfig{})
 				require.ErrorContains(g.T, err, name, op.Transcript())
 				require.Equal(g.T, old, g.Content(fake.PgHosts[0], config.PatroniPath), "the primary's file is as it was")
-				require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 			})
 		})
 	}
 }
 
-// A failover while a member joins is not attributed to the later reload.
-func TestFailoverBeforeTheReload(t *testing.T) {
+// A failover while a member joins is not attributed to the later update.
+func TestFailoverBeforeTheUpdate(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithClients(3)
 		op := g.Operator()
@@ -621,7 +639,8 @@ func TestReplicaOnAnOldTimeline(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3).Timeline = 2
 		g.World.Machines[fake.PgHosts[1]].Patroni.Behind = 1
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.ShortenPatroniLists(fake.PgHosts...)
+		g.Must(procedure.ReloadConfig{})
 	})
 }
 
@@ -636,7 +655,7 @@ func TestEnvironmentWithoutEndpoints(t *testing.T) {
 	})
 }
 
-// Without a PostgreSQL leader the run refuses, because it could not check whether a reload did
+// Without a PostgreSQL leader the run refuses, because it could not check whether it did
 // harm.
 func TestLeaderlessPostgres(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {

@@ -70,6 +70,10 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r
 		}
 		if !c.ReloadsPatroni {
 			r.add(view.PatroniConf, []string{h}, refreshPatroni(a))
+			mayRun := v.UnitRuns(h, v.HostOrZero(h).PatroniClient().Unit) || mayStartPatroni
+			if mayRun && guard.EndpointsCurrent(a)(v) != nil {
+				r.Needs = append(r.Needs, PostgresHealthy(p))
+			}
 			continue
 		}
 		a.BeforeReload = true
@@ -213,7 +217,7 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 }
 
 // PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
-// can a later check show whether a reload or restart did harm.
+// can a later check show whether the run did harm.
 func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name:       safeguard.PostgresSound,

@@ -611,7 +611,7 @@ var topics = []struct {
 		ByHand: show.OnHost("ss -tn state established sport = :%s", show.ClientPort()),
 	}, {
 		Name: "postgres-sound",
-		Checks: "refuses to reload Patroni or to restart vip-manager if the PostgreSQL cluster has no leader, or if " +
+		Checks: "refuses to update or reload Patroni, or to restart vip-manager, if the PostgreSQL cluster has no leader, or if " +
 			"a Patroni does not see the leader key",
 		Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
 	}, {

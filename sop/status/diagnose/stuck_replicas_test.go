@@ -55,15 +55,14 @@ func TestReplicaThatCannotFollowItsPrimary(t *testing.T) {
 }
 
 func TestReplicaThatStreamsWithAnotherHistory(t *testing.T) {
-	for forkOfReplica, isDiverged := range map[string]bool{"0/30": true, "0/50": false} {
+	for forkedEarly, isDiverged := range map[int]bool{8: true, 0: false} {
 		inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 			pg.Timeline = 2
-			c.World.Machines[fake.PgHosts[0]].LayHistory(2, "1\t0/50\tno recovery target specified\n")
-			c.World.Machines[fake.PgHosts[1]].LayHistory(2, "1\t"+forkOfReplica+"\tno recovery target specified\n")
+			c.World.Machines[fake.PgHosts[1]].Patroni.ForkedEarly = forkedEarly
 			d, isFound := diagnosesByID(c.status())["postgres-replica-stuck"]
 			require.Equal(t, isDiverged, isFound)
 			if isFound {
-				require.Contains(t, textfmt.Strings(d.Evidence)[0], "00000002.history leaves timeline 1 at 0/30")
+				require.Contains(t, textfmt.Strings(d.Evidence)[0], "00000002.history leaves timeline 1 at 0/1380")
 				require.Contains(t, d.Choices[0].Commands[0], "reinit pg-test pg-test-2 --force")
 			}
 		})

@@ -212,9 +212,14 @@ func TestFailoverDuringTheUpdateOfClients(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, 53, func(s *site) { // more than are updated at once
 		s.odd().Upset = func(pg *fake.Postgres, _ *fake.Machine) { s.failOver(pg) }
-		require.ErrorContains(s.T, s.addMember(), "pg-005")
+		for _, pg := range s.Clusters {
+			for _, m := range pg.Machines {
+				s.ShortenPatroniLists(m.Name)
+			}
+		}
+		require.ErrorContains(s.T, s.run(procedure.ReloadConfig{}), "pg-005")
 		for _, pg := range s.others() {
-			require.Contains(s.T, pg.Machines[0].Patroni.Read, fake.Hosts[3], pg.Name)
+			require.Contains(s.T, pg.Machines[0].Patroni.Read, fake.Hosts[2], pg.Name)
 		}
 	})
 }
