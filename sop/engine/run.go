@@ -79,6 +79,7 @@ func (r *run) do(ctx context.Context) error {
 		return err
 	}
 	if err := r.checkLapses(); err != nil { // before a rollback is resumed
+		r.result.View = r.view
 		return r.recordFailure(err)
 	}
 	if err := r.resumeAndPlan(ctx); err != nil {
