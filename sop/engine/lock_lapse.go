@@ -36,13 +36,20 @@ func (r *run) hostLockLoss() error {
 	return nil
 }
 
+// findHostLockLoss is hostLockLoss after it has asked the hosts.
+func (r *run) findHostLockLoss(ctx context.Context) error {
+	if l := r.observer.Run().Lock.Load(); l != nil {
+		_ = r.locker().checkHosts(ctx, l, r.view) // hosts that do not answer show no loss
+	}
+	return r.hostLockLoss()
+}
+
 // endAfterFailedStep ends a run in which a step has failed. began is the View that the steps began with.
 func (r *run) endAfterFailedStep(ctx context.Context, began view.View, failed error) error {
-	l := r.observer.Run().Lock.Load()
-	if l != nil && isSetback(failed) {
-		_ = r.locker().checkHosts(ctx, l, r.view) // a new plan would take a new lock, and hide the loss
-	}
 	lost := r.hostLockLoss()
+	if lost == nil && isSetback(failed) { // a new plan would take a new lock, and hide the loss
+		lost = r.findHostLockLoss(ctx)
+	}
 	if lost == nil {
 		r.postgres.compareAfterFailure(ctx, r.view, failed)
 		return r.planAgainOrFail(ctx, failed)
@@ -50,7 +57,7 @@ func (r *run) endAfterFailedStep(ctx context.Context, began view.View, failed er
 	if errors.Is(lost, host.ErrClaimed) || ctx.Err() != nil || len(r.lapses) == maxLapses {
 		return r.recordFailure(lost)
 	}
-	r.lapses = append(r.lapses, r.lapseOf(l, began))
+	r.lapses = append(r.lapses, r.lapseOf(r.observer.Run().Lock.Load(), began))
 	releaseLock(ctx, r.observer)
 	return cmp.Or(r.warn(fmt.Sprintf("%v; checking the cluster again before the next change", lost)), errPlanAgain)
 }

@@ -123,6 +123,9 @@ func (r *run) do(ctx context.Context) error {
 		return r.endAfterFailedStep(ctx, before, err)
 	}
 	if err := r.verify(ctx, before); err != nil {
+		if lost := r.findHostLockLoss(ctx); lost != nil { // the same command could undo the work of another run
+			return r.endAfterFailedStep(ctx, before, lost)
+		}
 		r.postgres.compareAfterFailure(ctx, r.view, err)
 		return fmt.Errorf("all steps are done, but the final check failed: %w", err)
 	}

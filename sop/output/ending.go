@@ -89,7 +89,7 @@ func (o Ending) text(format plan.RefusalFormat) string {
 
 	result := textfmt.WrapText("", "  ", safety) + o.pendingText(open)
 	if errors.Is(o.Err, observe.ErrLockLost) { // its plan, its consent and its way back may all be outdated
-		return b.String() + textfmt.WrapText("", "  ", safety) + o.afterLostLockText()
+		return b.String() + o.afterLostLockText()
 	}
 	var commands string
 	hasWorkLeft := obstacle != nil || len(open) > 0

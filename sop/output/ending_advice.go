@@ -122,7 +122,7 @@ func (o Ending) hasWaitedInVainForVIP() bool {
 // afterLostLockText sends the user to status, because another run may have done the work in another way.
 func (o Ending) afterLostLockText() string {
 	status := plan.FormatCommands(o.Caller, o.Result.View, []advice.Command{advice.StatusAsRoot()})[0]
-	return "Go on:   " + status + "   # another run may have changed the cluster\n"
+	return "NOT safe to walk away: another run may have changed the cluster.\nGo on:   " + status + "\n"
 }
 
 // continueText returns the lines that say how to go on.
