@@ -69,7 +69,7 @@ func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 		dir = filepath.Dir(s.inv.Path)
 	}
 	fmt.Fprintf(p.Stderr, "%sSave the inventory in %s.\n"+
-		"List Patroni hosts that are not members in the group postgres_cluster.\n"+
+		"Check that the group postgres_cluster has every Patroni host, also those that are stopped.\n"+
 		"Then run: INVENTORY=FILE %sstatus\n", notes, dir, p.called())
 	return nil
 }

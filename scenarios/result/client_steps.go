@@ -25,14 +25,14 @@ func ClientStepOf(id plan.StepID) (step clientStep, ok bool) {
 		return clientStep{"patroni", false, "Patroni's reload"}, true
 	case plan.StepCheckPostgres:
 		return clientStep{"patroni", false, "the check of PostgreSQL"}, true
-	case plan.StepRecordDivergence, plan.StepStartPatroni, plan.StepWaitPatroni, plan.StepStartPostgres,
+	case plan.StepRecordDivergence, plan.StepStartPatroni, plan.StepWaitPatroni, plan.StepStartPostgres, plan.StepSearchWAL,
 		plan.StepWriteLeaderKeys, plan.StepCompareInstances, plan.StepElectPrimary, plan.StepWaitPrimary, plan.StepResumePatroni:
 		return clientStep{"patroni", false, "the recovery of PostgreSQL"}, true
 	case plan.StepPausePatroni, plan.StepRecordPatroniStop, plan.StepStopPatroni, plan.StepRecordPatroniStart, plan.StepRestartPatroni:
 		return clientStep{"patroni", false, "Patroni's pause"}, true
 	case target.SwitchOverStep:
 		return clientStep{"patroni", false, "the switchover"}, true
-	case plan.StepTagPatroni, plan.StepUntagPatroni:
+	case plan.StepTagPatroni, plan.StepUntagPatroni, plan.StepBlockHost, plan.StepUnblockHost:
 		return clientStep{"patroni", false, "the fence of a replica"}, true
 	case plan.StepRestartVIPManager, plan.StepWaitVIP, plan.StepRollBackVIPManager, plan.StepRestartAfterRollback, plan.StepCheckVIP:
 		return clientStep{"vip-manager", false, "vip-manager's restart"}, true

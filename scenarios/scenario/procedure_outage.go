@@ -25,6 +25,7 @@ func outageProcedures() []Procedure {
 		Steps: []plan.StepID{
 			plan.StepPausePatroni, plan.StepWaitPatroni, plan.StepTagPatroni, plan.StepRecordPatroniStop,
 			plan.StepMakeDropInDir, plan.StepDaemonReload, plan.StepStopPatroni,
+			plan.StepBlockHost, plan.StepUnblockHost, plan.StepRecordPatroniStart, plan.StepWaitCluster,
 		},
 		NeedsPatroni: true,
 	}, {

@@ -30,13 +30,14 @@ func patroniRecoverySteps() []plan.StepID {
 		plan.StepWriteLeaderKeys, plan.StepRecordDivergence, plan.StepStartPatroni, plan.StepWaitPatroni,
 		plan.StepStartPostgres, plan.StepCompareInstances, plan.StepElectPrimary, plan.StepWaitPrimary, plan.StepResumePatroni,
 		plan.StepRecordPatroniStop, plan.StepStopPatroni, plan.StepRecordPatroniStart, plan.StepUntagPatroni, // of fences
+		plan.StepUnblockHost, plan.StepSearchWAL,
 	}
 }
 
 // primaryReturnSteps surround a repair that gives a PostgreSQL cluster without a primary its etcd back.
 func primaryReturnSteps() []plan.StepID {
 	return []plan.StepID{
-		plan.StepTagPatroni, plan.StepUntagPatroni,
+		plan.StepTagPatroni, plan.StepUntagPatroni, plan.StepBlockHost, plan.StepUnblockHost, plan.StepSearchWAL,
 		plan.StepRecordPatroniStop, plan.StepStopPatroni, plan.StepWaitCluster, plan.StepPausePatroni,
 		plan.StepRecordDivergence, plan.StepStartPatroni, plan.StepRecordPatroniStart, plan.StepRestartPatroni,
 		plan.StepWaitPatroni, plan.StepStartPostgres, plan.StepCompareInstances, plan.StepElectPrimary,

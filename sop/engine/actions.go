@@ -87,6 +87,8 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 		return "", runBuildData(ctx, a, s, v)
 	case plan.CopyFile:
 		return "", runCopyFile(ctx, s, rule, a, v)
+	case plan.SearchWAL:
+		return "", s.SearchWAL(ctx, v, a)
 	case plan.TagPatroni:
 		return "", tagPatroni(ctx, s, a, v)
 	case plan.TellPatroni:

@@ -47,7 +47,7 @@ func (po *planObserver) observeWithEvidence(ctx context.Context, forReal bool) (
 	defer po.observer.PrepareHealth(ctx)()
 	defer func() {
 		if err == nil {
-			v = po.observer.FindOwnRevisions(ctx, v)
+			v = po.addRepairEvidence(ctx, po.observer.FindOwnRevisions(ctx, v))
 			po.portTest = po.testNewPorts(ctx, v)
 			v, err = addRemovalEvidence(ctx, po.observer, po.procedure, po.observer.SurveyCopies(ctx, v)), ctx.Err()
 		}

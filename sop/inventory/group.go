@@ -67,6 +67,8 @@ type Group struct {
 
 	ClientFiles map[string][]string // etcd_client_files, for each host that has it
 
+	ForeignScopes []string // etcd_foreign_scopes; see IsForeignScope
+
 	TimeoutFactor int // the largest etcd_timeout_factor of the group, its hosts and its clients
 
 	index *clientIndex
@@ -208,6 +210,7 @@ func (v *Inventory) members(name string) (*Group, error) {
 	g.AdminHost = agreed(hosts, own, func(x values) string { return x.text("admin_ip", "") })
 	g.TargetDirs = targetDirs(agreed(hosts, own, func(x values) string { return x.text("prometheus_sd_dir", defaultTargets) }))
 	g.ExtraConfig, _ = agreed(hosts, own, func(x values) any { return x.value("etcd_extra_config") }).(map[string]any)
+	g.ForeignScopes, _ = scopePatterns(agreed(hosts, own, func(x values) any { return x.value(varname.ForeignScopes) }))
 	g.Cluster = agreed(hosts, own, func(x values) string { return x.text("etcd_cluster", defaultCluster) })
 	g.ClientPort = agreed(hosts, own, func(x values) int { return x.port("etcd_port", defaultClientPort) })
 	g.PeerPort = agreed(hosts, own, func(x values) int { return x.port("etcd_peer_port", defaultPeerPort) })

@@ -35,6 +35,11 @@ func (l *linter) checkValue(x variable, k Variable) {
 			said(Fault, "is not a list of absolute paths", "write it like [/etc/confd/confd.toml]")
 		}
 		return
+	case k.check == aScopeList:
+		if _, ok := scopePatterns(l.v.plain(x.value)); !ok && s.kind != null {
+			said(Fault, "is not a list of names or patterns", "write it like [billing, \"test-*\"]")
+		}
+		return
 	case k.check == aMap:
 		if x.value.Kind != yaml.MappingNode && s.kind != null {
 			said(Fault, "is not a map", "write one `key: value` for each setting")

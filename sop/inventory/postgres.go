@@ -86,20 +86,8 @@ func (v *Inventory) clientFiles() (all map[string][]string) {
 
 // pathList parses a list of absolute paths, or a text with commas between them.
 func pathList(value any) (paths []string, ok bool) {
-	switch value := value.(type) {
-	case string:
-		for p := range strings.SplitSeq(value, ",") {
-			paths = append(paths, strings.TrimSpace(p))
-		}
-	case []any:
-		for _, item := range value {
-			p, _ := item.(string)
-			paths = append(paths, p)
-		}
-	default:
-		return nil, false
-	}
-	return paths, !slices.ContainsFunc(paths, func(p string) bool {
+	paths, ok = textList(value)
+	return paths, ok && !slices.ContainsFunc(paths, func(p string) bool {
 		return !path.IsAbs(p) || path.Clean(p) != p || strings.ContainsAny(p, "\x00\n\r*?")
 	})
 }

@@ -102,7 +102,7 @@ func (x values) forTwin() map[string]any {
 			vars[k.Name] = twinPassword
 		case k.Name == varname.ClientPassword && !isEmpty(y): // Pigsty's default is an empty one
 			vars[k.Name] = twinPassword
-		case k.check == aSecret:
+		case k.check == aSecret, k.check == aScopeList: // a twin has no scopes of others
 		case y.unresolved == nil:
 			vars[k.Name] = withoutSecrets(x.v.plain(y.value))
 			if s := readScalar(y.value); s.loose && (k.check == aBool || k.check == anotherBool) {

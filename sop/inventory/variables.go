@@ -44,6 +44,7 @@ const (
 	aScheme  // https or http
 	aMap
 	aFileList
+	aScopeList
 	aFactor
 )
 
@@ -92,6 +93,7 @@ var Variables = []Variable{
 	{"etcd_client_key", "", "group", "its key; not a Pigsty variable", aText},
 	{"etcd_client_files", "", "any", "paths of further files that have an endpoint list. Setting it, even to an empty list, makes etcdrill search the host for clients; not a Pigsty variable", aFileList},
 	{"etcd_client_ca", "", "group", "CA certificate to verify the members with; by default `files/pki/ca/ca.crt`; not a Pigsty variable", aText},
+	{"etcd_foreign_scopes", "", "group", "Patroni scopes in this etcd that belong to others, by name or as `/NAMESPACE/SCOPE`, with * as a wildcard. A repair and `stopCluster` leave them to Patroni, unless the inventory has one of their hosts; not a Pigsty variable", aScopeList},
 	{"etcd_systemd_unit", "etcd.service", "any", "systemd unit that runs etcd; not a Pigsty variable", aUnit},
 	{"etcd_conf", "/etc/etcd/etcd.conf", "any", "path of a member's configuration file; not a Pigsty variable", anyFile},
 	{"etcd_conf_form", "", "any", "`yaml`, `env` for variables that the unit reads, or `flags` for options in the unit; the default is `env` for files in `/etc/default` and `/etc/sysconfig`; not a Pigsty variable", aForm},

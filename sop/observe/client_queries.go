@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -45,6 +46,9 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 		}
 		q.Files = append(q.Files, config.PatronictlPath, config.PatronictlInfraPath)
 		addTargetQueries(q, v, scope, known, last)
+	}
+	if wanted {
+		member.Extend(q, blockQuestion(known))
 	}
 	addClientSearch(q, v, known, needsClientSearch(scope, known))
 	return len(q.Programs) > 0

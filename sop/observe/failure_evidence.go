@@ -38,6 +38,7 @@ func (s *Observer) InvestigateHosts(ctx context.Context, v view.View) view.View 
 	}
 	wg.Wait()
 	v.Hosts = hosts
+	forgetBlockedDials(&v)
 	return v
 }
 

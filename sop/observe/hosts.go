@@ -107,7 +107,7 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 	if in.scope.RaftLogs && !in.isOnlyClient {
 		in.result.Log, in.result.LogProblem = s.readRaftLog(ctx, conn, spec, in.result.Facts)
 	}
-	withClients := findClients(limited, conn, in.result, v, in.scope, in.last)
+	withClients := findClients(limited, conn, readNewBlocks(limited, conn, in.result), v, in.scope, in.last)
 	withProcesses := s.readPostgresProcesses(ctx, conn, withClients, v)
 	return s.inspectPostgres(ctx, conn, withProcesses, v)
 }

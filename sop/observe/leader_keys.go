@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -13,11 +12,10 @@ import (
 
 // readSurvivingLeaderKeys asks the newest member of a cluster without a quorum for the leader keys that it has.
 func (s *Observer) readSurvivingLeaderKeys(ctx context.Context, v *view.View) {
-	survivors := slices.DeleteFunc(slices.Clone(v.Looks), func(l view.Look) bool { return !v.IsOwnAnswer(l) || l.Learner })
-	if v.Linear || len(survivors) == 0 {
+	newest, found := newestVoter(*v)
+	if v.Linear || !found {
 		return
 	}
-	newest := slices.MaxFunc(survivors, func(a, b view.Look) int { return cmp.Compare(a.Revision, b.Revision) })
 	connect := func(ctx context.Context) (Etcd, error) { return s.MemberConn(ctx, newest.Endpoint) }
 	prefixes := slices.Compact(slices.Sorted(slices.Values(instancePrefixes(*v))))
 	holders, _ := readLeaderKeys(ctx, s.Deadlines[plan.Looking], connect, prefixes, clientv3.WithSerializable()) // a login needs a quorum

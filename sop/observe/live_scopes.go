@@ -2,9 +2,11 @@ package observe
 
 import (
 	"context"
+	"iter"
 	"path"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
@@ -38,27 +40,44 @@ func (s *Observer) readLiveScopes(ctx context.Context, v *view.View, scope view.
 
 // findScopePrefixes returns the prefixes that have Patroni's key "initialize".
 func (s *Observer) findScopePrefixes(ctx context.Context, v view.View) (prefixes []string, err error) {
-	const keysPerPage = 10_000
 	voter, err := s.VoterFor(ctx, v, 0)
 	if err != nil {
 		return nil, err
 	}
-	for from := "/"; ; {
-		page, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
-			end := clientv3.WithRange(clientv3.GetPrefixRangeEnd("/"))
-			return voter.KV().Get(ctx, from, end, clientv3.WithKeysOnly(), clientv3.WithLimit(keysPerPage))
-		})
+	for kv, err := range s.keyNames(ctx, voter) {
 		if err != nil {
 			return nil, err
 		}
-		for _, kv := range page.Kvs {
-			if prefix, name := path.Split(string(kv.Key)); name == "initialize" {
-				prefixes = append(prefixes, prefix)
-			}
-			from = string(kv.Key) + "\x00"
+		if prefix, name := path.Split(string(kv.Key)); name == "initialize" {
+			prefixes = append(prefixes, prefix)
 		}
-		if !page.More {
-			return prefixes, nil
+	}
+	return prefixes, nil
+}
+
+// keyNames yields the keys that begin with a slash, as all of Patroni's do, without their values.
+func (s *Observer) keyNames(ctx context.Context, member Etcd, options ...clientv3.OpOption) iter.Seq2[*mvccpb.KeyValue, error] {
+	const keysPerPage = 10_000
+	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd("/"))
+	options = append(options, end, clientv3.WithKeysOnly(), clientv3.WithLimit(keysPerPage))
+	return func(yield func(*mvccpb.KeyValue, error) bool) {
+		for from := "/"; ; {
+			page, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
+				return member.KV().Get(ctx, from, options...)
+			})
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, kv := range page.Kvs {
+				if !yield(kv, nil) {
+					return
+				}
+				from = string(kv.Key) + "\x00"
+			}
+			if !page.More {
+				return
+			}
 		}
 	}
 }

@@ -13,8 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -28,40 +26,6 @@ func askPostgresData(q *host.Question, h view.HostView) {
 			member.Extend(q, pgdata.Question(h.Facts, i.Location()))
 		}
 	}
-}
-
-// inspectPostgres finds where the WAL ends, for each instance on a host that does not report that.
-// An instance whose inspection fails is left without a result.
-func (s *Observer) inspectPostgres(ctx context.Context, on host.Host, h view.HostView, v view.View) view.HostView {
-	if !v.ReadsPostgresData || !h.Reachable() {
-		return h
-	}
-	if s.run.SkipsWAL.Load() {
-		return h
-	}
-	results := map[string]host.Tried{}
-	for _, i := range h.PatroniInstances() {
-		data, err := pgdata.Read(h.Facts, i.Location())
-		if err != nil || !data.HasData || reportsEndOfWAL(v, h, i) {
-			continue
-		}
-		q := host.Question{Trials: []host.Trial{pgdata.InspectionTrial(i.Location(), data)}}
-		limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
-		facts, err := on.Look(limited, q)
-		stop()
-		if err == nil && len(facts.Trials) == 1 {
-			results[i.DataDir] = facts.Trials[0]
-		}
-	}
-	h.PostgresInspections = results
-	return h
-}
-
-// reportsEndOfWAL is true for a running primary. A replica may have more WAL than it reports, and only
-// its files show the last record, at which it is compared.
-func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bool {
-	state := v.InstanceState(h, i)
-	return state.IsConfirmed && state.Activity == activity.Primary
 }
 
 // AddPausedScopes returns v with the scopes that a recovery has paused, if all can be read.
@@ -116,9 +80,9 @@ func (s *Observer) readPauseRecords(ctx context.Context, voter Etcd) ([]*mvccpb.
 }
 
 // readScopeKeys reads the keys of one scope.
-func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKeys, error) {
+func readScopeKeys(ctx context.Context, voter Etcd, prefix string, options ...clientv3.OpOption) (view.ScopeKeys, error) {
 	scope := view.ScopeKeys{Prefix: prefix, Keys: map[string]string{}}
-	keys, err := voter.KV().Get(ctx, prefix, clientv3.WithPrefix())
+	keys, err := voter.KV().Get(ctx, prefix, append(options, clientv3.WithPrefix())...)
 	if err != nil {
 		return scope, err
 	}
@@ -134,6 +98,9 @@ func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKe
 
 // readRecovery adds what a recovery needs once the hosts are read: the paused scopes, and the checksums of WAL.
 func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
+	v.Roster = s.run.Roster.Load()
+	v.SilenceSurvey = s.run.SilenceSurvey.Load()
+	forgetBlockedDials(v)
 	if !v.ReadsPostgresData {
 		return
 	}

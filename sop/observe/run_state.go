@@ -9,7 +9,7 @@ import (
 )
 
 // A RunState is what the observations of a run need to know about that run. The engine creates it and
-// changes it; an Observer only reads it.
+// changes it; an Observer only reads its exported fields.
 type RunState struct {
 	Waived         []string          // names of safeguards
 	Recovers       bool              // the run brings existing members back
@@ -27,6 +27,11 @@ type RunState struct {
 	OnlyRepairs bool
 	// SkipsWAL leaves out the inspection of their WAL, during steps that do not apply the rule.
 	SkipsWAL atomic.Bool
+	// Roster and SilenceSurvey are collected once for a plan, and all later Views have them.
+	Roster        atomic.Pointer[view.Roster]
+	SilenceSurvey atomic.Pointer[view.SilenceSurvey]
+	// walSearches has the pgdata.SearchResult of each searchedWAL, so that no WAL is searched twice.
+	walSearches sync.Map
 
 	// Lock is nil while the run holds no lock.
 	Lock atomic.Pointer[RunLock]

@@ -61,6 +61,7 @@ const (
 	ActSystemctl         ActKind = "systemctl" // any other verb, or a client's unit
 	ActReloadPatroni     ActKind = "reload-patroni"
 	ActStartPostgres     ActKind = "start-postgres"
+	ActSearchWAL         ActKind = "search-wal" // of PostgreSQL; it only reads
 	ActWriteFile         ActKind = "write-file"
 	ActRemoveFile        ActKind = "remove-file"
 	ActMakeDir           ActKind = "make-dir"

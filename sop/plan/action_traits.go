@@ -49,7 +49,7 @@ type ActionTraits struct {
 	// CommitsChange is set if the action relies on the last change of a member, which then can no
 	// longer be rolled back.
 	CommitsChange bool
-	// ReadOnly is set if the action only saves a snapshot. It does not count as a change
+	// ReadOnly is set if the action only reads, or saves a snapshot. It does not count as a change
 	// and may be interrupted.
 	ReadOnly bool
 	// IsOpaque is set if the action is a user's command or function, whose effects are not known.
@@ -151,6 +151,8 @@ func declaredActionTraits(a Act) ActionTraits {
 	case RenewCert:
 		return ActionTraits{Kind: ActIssueCert, Host: a.Host, FilesOnly: true}
 
+	case SearchWAL:
+		return ActionTraits{Kind: ActSearchWAL, Host: a.Host, ReadOnly: true, FilesOnly: true, Timeout: Saving}
 	case TagPatroni:
 		return declaredActionTraits(TellPatroni{a.Host})
 	case TellPatroni:

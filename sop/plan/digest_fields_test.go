@@ -34,7 +34,7 @@ var everyAction = []plan.Act{
 	plan.BringSnapshot{}, plan.NoteRestore{}, plan.BuildData{}, plan.ChangeCA{}, plan.EditTrust{}, plan.Resign{},
 	plan.Call{}, plan.CallEtcd{}, plan.RecordSeed{}, plan.SendSeededSnapshot{}, plan.RecordDivergence{}, plan.StartPostgres{},
 	plan.ElectPrimary{}, plan.PausePatroni{}, plan.TagPatroni{}, plan.ResumePatroni{}, plan.AddClientUser{},
-	plan.ChangePassword{}, plan.AddTemporaryUser{}, plan.RemoveTemporaryUser{}, plan.ReplaceLogin{},
+	plan.ChangePassword{}, plan.AddTemporaryUser{}, plan.RemoveTemporaryUser{}, plan.ReplaceLogin{}, plan.SearchWAL{},
 }
 
 // notInDigest are the fields that differ between a review and its run.

@@ -3,6 +3,7 @@ package procedure_test
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -187,7 +188,10 @@ func TestAFenceIsNeverForgotten(t *testing.T) {
 		s.Must(pauseShop)
 		s.machine(1).Lay(config.PatroniPath, "postgres", "postgres", 0o640, text)
 		op := s.Operator()
-		atFirstStart(op, func() { require.Contains(s.T, s.machine(1).Text(config.PatroniPath), "nofailover: true") })
+		atFirstStart(op, func() {
+			s.machine(1).StartPatroni() // as the playbook would at its next run
+			require.False(s.T, s.machine(1).Patroni.On)
+		})
 		s.MustAs(op, startAll)
 		s.requireBackWithoutFences()
 	})
@@ -398,10 +402,11 @@ func TestPausePatroniHoldsInAnyOrderOfBooting(t *testing.T) {
 				s.machine(n).Reach = false
 			}
 			printed, status := s.run(pauseShop)
-			require.Equal(s.T, 1, status)
+			require.NotZero(s.T, status)
 			require.Regexp(s.T, "shop is not safe.* keep 10.10.10.4. off .*systemctl disable --now patroni", printed)
 			require.Contains(s.T, printed, shopHosts[1]+" does not answer")
-			require.True(s.T, s.machine(2).Patroni.HasNoFailover())
+			isBest := slices.Contains(off, 0)
+			require.Equal(s.T, !isBest, s.machine(2).Patroni.HasNoFailover())
 			_, status = s.run(pauseShop)
 			require.NotZero(s.T, status)
 			_, status = s.run(pauseShop, safeguard.PatroniPaused)
@@ -435,6 +440,11 @@ func TestAnExcludedInstanceStaysFenced(t *testing.T) {
 
 		m.Patroni.OtherRecords = false
 		m.Patroni.IsEmpty = true
+		require.Regexp(s.T, "postgres-excluded.*make sure that its disk is mounted", s.status())
+		s.Must(startCluster)
+		requireExcluded(s, m)
+
+		m.Mkdir("/pg/data.excluded-3E8", "root", "root", 0o700)
 		require.Regexp(s.T, "making a new copy.*postgres-fenced.*startCluster", s.status())
 		s.Must(startCluster)
 		s.requireBackWithoutFences()

@@ -36,38 +36,29 @@ func (p PausePatroni) Asks(s *view.Scope) { StartCluster{}.Asks(s) }
 
 // Plan implements Procedure.
 func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
-	scopes, err := p.scopes(v)
+	if err := p.checkIsListed(v); err != nil {
+		return plan.Plan{}, err
+	}
+	returns, err := p.returns(v)
 	if err != nil {
 		return plan.Plan{}, err
 	}
 	needs := []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), guard.ClusterIDAsRecorded()}
 	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Leaving: votersWithoutLeader(v)}
-	var returns []recovery.Return
-	for _, s := range scopes {
-		r := s.PauseOnRequest(v)
-		returns = append(returns, r)
+	pl.Stages = fenceStages(v, withoutHidden(returns), plan.TargetOf(p))
+	for _, r := range returns {
 		if len(r.RunningUnfenced()) > 0 {
 			pl.Needs = append(slices.Clip(pl.Needs), step.CanFence(r))
 			pl.Reached = pl.Needs
 		}
-		if r.Precaution == recovery.Fence {
-			addStages(&pl, stageIfAny("check the fences", failForSilentRivals(v, r)...)...)
-		} else if recovery.AcceptsWrites(v) {
-			addStages(&pl, stage("wait for Patroni", waitForPause(v, s)))
-		}
+		addStages(&pl, p.afterFences(v, r)...)
 	}
-	var steps []plan.Step
-	for _, r := range returns {
-		if r.NeedsRoot() && r.Precaution != recovery.PauseFirst {
-			continue // see warnOfUnreadInstances
-		}
+	for _, r := range withoutHidden(returns) {
 		if r.Precaution == recovery.PauseFirst {
 			announceChoice(&pl, v, r.Paused)
 		}
 		announceFences(&pl, v, r)
-		steps = append(steps, step.BeforeRepair(v, r, plan.TargetOf(p))...)
 	}
-	pl.Stages = slices.Concat(precautionStage("keep Patroni from promoting a replica", steps), pl.Stages)
 	warnOfUnreadInstances(&pl, v)
 	notes := pl.Warnings
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
@@ -75,18 +66,59 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 	}
 	for _, r := range returns {
 		warnOfUnpausedPatronis(&pl, v, r.Paused)
+		p.adviseAfterBoot(&pl, v, r)
 	}
 	plan.WarnOfFollowUp(&pl, v, adviseStartCluster("after your repair, have the primary chosen and Patroni resumed:"))
 	return pl, nil
 }
 
-// scopes returns the named scope, or all groups of a Citus cluster.
-func (p PausePatroni) scopes(v view.View) (named []recovery.Scope, err error) {
+// afterFences returns the stages that end the run for one scope.
+func (p PausePatroni) afterFences(v view.View, r recovery.Return) []plan.Stage {
+	bringsQuorumBack := len(r.Unblock) > 0 && !v.Linear && willHaveQuorum(v, nil)
+	switch {
+	case bringsQuorumBack && r.UsesV3API():
+		pause := append([]plan.Step{step.PauseForRepair(v, r, plan.TargetOf(p))}, step.LiftBlocksOnceProtected(v, r)...)
+		return []plan.Stage{stage("wait for a quorum", waitForQuorum(nil)), stage("pause Patroni", pause...)}
+	case r.Precaution == recovery.Fence:
+		return stageIfAny("check the fences", failForSilentRivals(v, r)...)
+	case recovery.AcceptsWrites(v):
+		return []plan.Stage{stage("wait for Patroni", waitForPause(v, r.Scope))}
+	}
+	return nil
+}
+
+// adviseAfterBoot says how a blocked member joins again. The repair by hand may need its vote.
+func (p PausePatroni) adviseAfterBoot(pl *plan.Plan, v view.View, r recovery.Return) {
+	if hosts := recovery.BlockedHosts(r.Blocks); len(hosts) > 0 {
+		note := advice.Notef("when %s has booted, fence its instance and let it reach etcd again:", strings.Join(hosts, " or "))
+		plan.WarnOfFollowUp(pl, v, note.In(r.Name()).Advise("%s", advice.Run(advice.TargetPausePatroni, p.Scope)))
+	}
+}
+
+// checkIsListed refuses fences that would miss an instance. A pause in etcd reaches them all.
+func (p PausePatroni) checkIsListed(v view.View) error {
+	if recovery.AcceptsWrites(v) {
+		return nil
+	}
+	isOther := func(u recovery.Unlisted) bool { return !p.names(u.Name()) || u.IsPaused() }
+	listed := recovery.AllListed(v, slices.DeleteFunc(recovery.UnlistedScopes(v, len(v.Alarms()) > 0), isOther))
+	if why := listed.Holds(v); why != nil {
+		return plan.AsRefusal(v, listed, why)
+	}
+	return nil
+}
+
+func (p PausePatroni) names(scope string) bool {
+	return scope == p.Scope || strings.HasPrefix(scope, p.Scope+"/")
+}
+
+// returns decides for the named scope, or for all groups of a Citus cluster.
+func (p PausePatroni) returns(v view.View) (named []recovery.Return, err error) {
 	var known []string
 	for _, s := range recovery.ScopesInUse(v) {
 		known = append(known, s.Name())
-		if s.Name() == p.Scope || strings.HasPrefix(s.Name(), p.Scope+"/") {
-			named = append(named, s)
+		if p.names(s.Name()) {
+			named = append(named, s.PauseOnRequest(v))
 		}
 	}
 	if len(named) > 0 {
@@ -103,7 +135,7 @@ func (p PausePatroni) scopes(v view.View) (named []recovery.Scope, err error) {
 // failForSilentRivals returns a step that fails, if a silent host makes the scope unsafe. It is no safeguard of the
 // plan, because the other instances need their fences all the same.
 func failForSilentRivals(v view.View, r recovery.Return) []plan.Step {
-	check := step.NoSilentRival(r)
+	check := step.NoSilentRival(v, r)
 	why := plan.UnwaivedError(check, check.Holds(v), v.WaivedSafeguards)
 	if why == nil {
 		return nil

@@ -21,8 +21,13 @@ import (
 // FullPlan returns the plan of a procedure with those precautions.
 func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl, err := p.Plan(v)
-	if err != nil || plan.TraitsOf(p).PausesPatroni || len(plan.PostgresHosts(v)) == 0 {
+	if err != nil {
 		return pl, err
+	}
+	requireListedInstances(p, &pl, v)
+	handleEarlierBlocks(p, &pl, v)
+	if plan.TraitsOf(p).PausesPatroni || len(plan.PostgresHosts(v)) == 0 {
+		return pl, nil
 	}
 	repair := repairBy(p, pl, v)
 	if repair.LetsIn {
@@ -115,25 +120,25 @@ func hostsStartedBy(pl plan.Plan) (hosts []string) {
 
 // addPrecautions begins a plan with the steps that come before a repair, and returns those that follow it.
 func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recovery.Return) (after []plan.Step) {
-	var fences, starts []plan.Step
+	returns = withoutHidden(returns)
+	var starts []plan.Step
 	for _, r := range returns {
-		if r.NeedsRoot() && r.Precaution != recovery.PauseFirst {
-			continue // see warnOfUnreadInstances
-		}
 		announceReturn(pl, v, r)
 		if len(r.RunningUnfenced()) > 0 {
 			pl.Needs = append(slices.Clip(pl.Needs), step.CanFence(r))
 		}
-		fences = append(fences, step.BeforeRepair(v, r, target)...)
 		starts = append(starts, step.StartBeforeRepair(v, r)...)
 		after = append(after, step.AfterRepair(v, r, target)...)
 	}
-	pl.Stages = slices.Concat(
-		precautionStage("keep Patroni from promoting a replica", fences),
-		precautionStage("start Patroni", starts),
-		pl.Stages,
-	)
+	pl.Stages = slices.Concat(fenceStages(v, returns, target), precautionStage("start Patroni", starts), pl.Stages)
 	return after
+}
+
+// withoutHidden leaves out the scopes whose precautions only root can plan; see warnOfUnreadInstances.
+func withoutHidden(returns []recovery.Return) []recovery.Return {
+	return slices.DeleteFunc(slices.Clone(returns), func(r recovery.Return) bool {
+		return r.NeedsRoot() && r.Precaution != recovery.PauseFirst
+	})
 }
 
 func precautionStage(title string, steps []plan.Step) []plan.Stage {

@@ -223,7 +223,7 @@ func TestWhichFencesARepairSets(t *testing.T) {
 	row("the replica's host is silent, and the primary is stopped", func(s site) {
 		s.primary().StopPatroni()
 		s.replica().Reach = false
-	}, "stop primary, pause")
+	}, "pause")
 	row("all Patronis are stopped", func(s site) {
 		s.primary().StopPatroni()
 		s.replica().StopPatroni()

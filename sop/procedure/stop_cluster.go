@@ -61,7 +61,6 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 	members := v.MemberStatesWhere(func(s view.MemberState) bool { return s.Reachable && s.IsExpected(v) })
 	pl := plan.Plan{
 		NoCluster: true,
-		Needs:     p.safeguards(v),
 		Reached:   []plan.Safeguard{guard.HostsReachable(hostsThatMayServe(v)...)},
 		Consent:   plan.ConsentFor(v, "stop etcd for all its clients, and keep its data", p.String()),
 		Stages: slices.Concat(
@@ -71,6 +70,7 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 			stopMembers(v, members),
 		),
 	}
+	pl.Needs = p.safeguards(v, needAllListed(&pl, v, recovery.UnlistedScopes(v, false)))
 	p.announce(&pl, v)
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
 		plan.Warn(&pl, v, adviseStartCluster("the cluster is stopped; to start it, run"))
@@ -79,7 +79,7 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 	return pl, nil
 }
 
-func (p StopCluster) safeguards(v view.View) []plan.Safeguard {
+func (p StopCluster) safeguards(v view.View, allListed []plan.Safeguard) []plan.Safeguard {
 	needs := []plan.Safeguard{
 		guard.InventoryValid(),
 		guard.NotManagedByKubeadm(),
@@ -97,7 +97,8 @@ func (p StopCluster) safeguards(v view.View) []plan.Safeguard {
 	if slices.ContainsFunc(recovery.LiveScopes(v), func(s recovery.Live) bool { return !s.IsPaused() }) {
 		needs = append(needs, guard.NoAlarm())
 	}
-	return append(needs, scopesAreKnown(), recovery.CanSeePause())
+	needs = append(needs, scopesAreKnown())
+	return append(append(needs, allListed...), recovery.CanSeePause())
 }
 
 // hostsThatMayServe returns the hosts that a stop cannot do without. A dead minority is not among them.

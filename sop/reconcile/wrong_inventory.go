@@ -2,11 +2,11 @@ package reconcile
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -106,7 +106,12 @@ func everyPatroniIsListed() plan.Safeguard {
 		if _, wereRead := v.LiveScopes(); !wereRead {
 			return refusal
 		}
-		unlisted := unlistedPatronis(v)
+		var unlisted []string
+		for _, scope := range recovery.UnlistedScopes(v, false) {
+			if !scope.IsForeign {
+				unlisted = append(unlisted, scope.Instances()...)
+			}
+		}
 		if len(unlisted) == 0 {
 			return nil
 		}
@@ -115,28 +120,6 @@ func everyPatroniIsListed() plan.Safeguard {
 			v.Wanted.Name + " has to stay in another while it runs Patroni")
 		return refusal
 	}))
-}
-
-// unlistedPatronis names the instances that have a member key, and no host in the inventory.
-func unlistedPatronis(v view.View) (names []string) {
-	hosts := slices.Concat(wantedHosts(v), v.Wanted.Clients())
-	listed := map[string]bool{} // by address, and by member key
-	for _, name := range hosts {
-		listed[name] = true
-		for _, instance := range v.HostOrZero(name).PatroniInstances() {
-			listed[instance.Prefix+instance.Name] = true
-		}
-	}
-	scopes, _ := v.LiveScopes()
-	for _, scope := range scopes {
-		for _, name := range scope.Keys.MemberNames() {
-			key, _ := scope.Keys.Member(name) // without its address, the name decides
-			if !listed[scope.Prefix+name] && !listed[key.Address()] {
-				names = append(names, strings.TrimSpace(name+" "+key.Address()))
-			}
-		}
-	}
-	return names
 }
 
 // noDatabaseExists refuses to create a cluster for clients that have had one. Without records, wiped hosts look

@@ -25,6 +25,8 @@ type Fence struct {
 	Units []string `json:"units,omitempty"`
 	// Excluded is set if a waiver has given up the instance's rows. The fence then stays until it has a new copy.
 	Excluded bool `json:"excluded,omitempty"`
+	// EarlierCopies are the pgdata.ExcludedCopies that the instance had when it was excluded.
+	EarlierCopies []string `json:"earlier_copies,omitempty"`
 }
 
 // UnknownTarget is the author of a fence whose record is damaged or missing.

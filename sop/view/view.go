@@ -83,7 +83,9 @@ type View struct {
 	OnlyRepairs bool
 	// SurvivingLeaderKeys are those of a member without a quorum, by prefix. One that it lacks is empty.
 	SurvivingLeaderKeys map[string]string
-	clientProbes        []ClientProbe // see ProbeClients
+	Roster              *Roster        // nil if it was not read
+	SilenceSurvey       *SilenceSurvey // nil unless a plan may block a silent host
+	clientProbes        []ClientProbe  // see ProbeClients
 	recovery            recoveryState
 
 	// The admin host, and the run.

@@ -113,7 +113,7 @@ var flagPattern = regexp.MustCompile(`--([a-z-]+)[= ](\S+)`)
 
 // Linked reports whether the etcd on a machine exchanges messages with its peers.
 func (m *Machine) Linked() bool {
-	return m.Proc != nil && m.Proc.Booted && !m.Partitioned && m.Proc.exitAt.IsZero()
+	return m.Proc != nil && m.Proc.Booted && !m.Partitioned && m.Proc.exitAt.IsZero() && !m.isBlockedByPeers()
 }
 
 func (p *Process) fatal(now time.Time, message string) {

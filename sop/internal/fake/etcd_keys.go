@@ -78,7 +78,7 @@ func (c *Cluster) keysFrom(from, end string) map[string]*mvccpb.KeyValue {
 	switch {
 	case isPatronis && c.w.large != nil && c.w.large.clusters[scope] != nil:
 		return c.keysOf(c.w.large.clusters[scope])
-	case isPatronis:
+	case isPatronis, from == "/" && end != "":
 		return view.MergeFacts(c.memberKeys(slices.Collect(maps.Values(c.w.Machines))), c.Keys)
 	case end == "" && c.Keys[from] == nil:
 		return nil

@@ -289,7 +289,9 @@ func (m *Machine) dial(to string) string {
 	}
 	other, ok := m.W.Machines[address]
 	switch {
-	case m.Unresponsive[to] || !ok || !other.On:
+	case m.blocks(address):
+		return "connect: Permission denied"
+	case m.Unresponsive[to] || !ok || !other.On || other.blocks(m.Name):
 		return "dial tcp " + to + ": i/o timeout"
 	case m.W.TracksData && other != m && (m.Partitioned || other.Partitioned):
 		return "connect to " + to + ": context deadline exceeded" // as in the embedded lab

@@ -101,6 +101,8 @@ type patroniProcess struct {
 	Behind        int       // number of timelines it is behind
 	Lacks         int       // WAL bytes not yet received
 	OtherRecords  bool      // its WAL has other bytes than that of the other instances
+	HasMuchWAL    bool      // a quick search for damage does not get through it
+	HasDamagedWAL bool
 	Slots         []string  // the replication slots in its data directory
 	Knows         []string  // member endpoints from the last discovery
 	asked         time.Time // time of the last discovery
@@ -134,6 +136,9 @@ func (p *patroniProcess) reachesEtcd(w *world) bool {
 		return false
 	}
 	u, _ := url.Parse(p.at) // listener has parsed it
+	if w.Machines[u.Hostname()].blocksPatroni(p) {
+		return false
+	}
 	member := w.Machines[u.Hostname()].Proc
 	if p.Pg.Races && (!p.logsInTo(member.C) || w.Machines[u.Hostname()].HasExpiredCert()) {
 		return false
@@ -351,6 +356,8 @@ func (m *Machine) clientUnit(name string) host.Unit {
 	u := m.Reloaded[name]
 	u.Load, u.Active, u.Sub = "not-found", "inactive", "dead"
 	switch {
+	case m.hasBlockUnit(name):
+		return m.blockUnit(name)
 	case name == OtherUnit && m.Files[otherWantsPath()] != nil:
 		u.Load, u.Enabled = "loaded", "enabled"
 		u.Path = config.Layout{Unit: OtherUnit}.UnitPath()
@@ -384,6 +391,8 @@ func (m *Machine) clientUnit(name string) host.Unit {
 // clientSystemctl simulates systemctl for Patroni and vip-manager.
 func (m *Machine) clientSystemctl(a host.Systemctl) error {
 	switch {
+	case m.hasBlockUnit(a.Unit):
+		return m.blockSystemctl(a)
 	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Reload:
 		if !m.Patroni.On {
 			return errors.New("patroni.service is not active, cannot reload.")

@@ -37,7 +37,7 @@ func (m *Machine) try(t host.Trial) host.Tried {
 		return m.postgresProcesses()
 	}
 	if slices.Contains(t.Args, pgdata.InspectionName) {
-		return m.inspectPostgres(t)
+		return host.Tried{Said: m.Patroni.searchWAL(t) + m.inspectPostgres(t).Said}
 	}
 	if slices.Contains(t.Args, clients.VersionTrialName) && m.Patroni != nil {
 		return host.Tried{Said: m.Patroni.Version + "\n"}

@@ -36,7 +36,7 @@ func whyWALNotContained(leader, other Instance) reason {
 	case pgdata.Different:
 		return hasOtherRecords
 	case pgdata.Recycled:
-		if other.mayHaveWrittenBeside(leader) {
+		if other.mayHaveOwnRows() {
 			return isBeyondProof
 		}
 		return isContained
@@ -52,10 +52,13 @@ func (i Instance) tailAt(end pgdata.LSN) pgdata.Tail {
 	return i.checksums.Tail(i.WAL, pgdata.TailEnds{Last: end})
 }
 
-// mayHaveWrittenBeside reports whether an instance was a primary on the timeline that the leader is still on.
-func (i Instance) mayHaveWrittenBeside(leader Instance) bool {
-	wasPrimary := i.wroteItsWAL() || i.standing.hasLedItsTimeline
-	return wasPrimary && i.WAL.Timeline == leader.WAL.Timeline
+// mayHaveOwnRows reports whether an instance may have written the end of its WAL as a primary, and no recorded failover
+// has dealt with that. The signs outlast a standby.signal and an upstream that it was given afterwards.
+func (i Instance) mayHaveOwnRows() bool {
+	lastRanAsPrimary := i.Data.HasData && !i.Data.InRecovery
+	endsWithShutdown := i.inspection.EndsWithShutdown(i.WAL.Timeline)
+	mayHaveBeenPrimary := i.IsPrimary() || lastRanAsPrimary || endsWithShutdown || i.standing.hasLedItsTimeline
+	return mayHaveBeenPrimary && i.standing.abandonedAt == 0
 }
 
 // walOwedBy returns the part of an instance's WAL that a leader must have.

@@ -140,7 +140,11 @@ func TestWhetherTheLeaderHasAllRowsOfAnother(t *testing.T) {
 		},
 		"it had diverged, and the bytes of its new data cannot be compared": {
 			a: instance("a stopped replica recycled", 2, 29), b: instance("b stopped primary", 1, 5),
-			pause: bDiverged, want: divergedBefore,
+			pause: bDiverged, want: isBeyondProof,
+		},
+		"a failover has ended its timeline, and the leader has recycled that segment": {
+			a: instance("a stopped primary recycled", 2, 9), b: instance("b stopped primary", 1, 5),
+			pause: failover, want: isContained,
 		},
 		"it had diverged, and its host is silent, so its name is not known": {
 			a:     instance("a running primary", 1, 29),

@@ -176,12 +176,12 @@ func TestDecide(t *testing.T) {
 		"the other is unreadable":     {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica unreadable", 1, 5), refusal: "cksum: not found"},
 		"streaming is a proof":        {a: instance("a running primary feeds unreadable", 1, 9), b: instance("b running replica streaming", 1, 9), leader: "a"},
 		"a replica from last week":    {a: instance("a stopped primary recycled", 1, 9), b: instance("b stopped replica", 1, 5), leader: "a"},
-		"a primary from last week":    {a: instance("a stopped primary recycled", 2, 9), b: instance("b stopped primary", 1, 5), leader: "a"},
-		"recycled, on one timeline":   {a: instance("a stopped replica recycled", 1, 9), b: instance("b stopped primary", 1, 5), refusal: "b on b was a primary on timeline 1"},
-		"recycled, and demoted":       {a: instance("a running replica", 1, 5), b: instance("b running replica recycled", 1, 9), pause: demotedA, refusal: "a on a was a primary on timeline 1"},
+		"a primary from last week":    {a: instance("a stopped primary recycled", 2, 9), b: instance("b stopped primary", 1, 5), refusal: "b on b may have been a primary"},
+		"recycled, on one timeline":   {a: instance("a stopped replica recycled", 1, 9), b: instance("b stopped primary", 1, 5), refusal: "b on b may have been a primary on timeline 1"},
+		"recycled, and demoted":       {a: instance("a running replica", 1, 5), b: instance("b running replica recycled", 1, 9), pause: demotedA, refusal: "a on a may have been a primary on timeline 1"},
 
-		"recycled, demoted on disk":      {a: instance("a stopped replica demoted", 1, 5), b: instance("b running primary recycled", 1, 9), refusal: "a on a was a primary on timeline 1"},
-		"it only followed a shutdown":    {a: instance("a running primary recycled", 1, 9), b: instance("b stopped replica demoted following", 1, 5), leader: "a"},
+		"recycled, demoted on disk":      {a: instance("a stopped replica demoted", 1, 5), b: instance("b running primary recycled", 1, 9), refusal: "a on a may have been a primary on timeline 1"},
+		"it has an upstream since":       {a: instance("a running primary recycled", 1, 9), b: instance("b stopped replica demoted following", 1, 5), refusal: "b on b may have been a primary"},
 		"a demoted primary is preferred": {a: instance("a stopped replica demoted", 1, 9), b: instance("b running replica demoted following", 1, 9), leader: "a"},
 		"a demoted primary has a slot":   {a: instance("a stopped replica demoted disabled slot", 1, 9), b: instance("b running replica", 1, 9), refusal: "lacks replication slots"},
 		"a cascade that lags":            {a: instance("a running primary recycled", 1, 9), b: instance("b running replica streaming", 1, 5), leader: "a"},
@@ -409,7 +409,7 @@ func TestADemotedPrimaryStaysADoubtOnceItHasAnUpstream(t *testing.T) {
 	scope := Scope{Instances: []Instance{impostor, instance("b running replica demoted", 1, 5)}}
 	_, pause := scope.newPause(emptySite(view.View{}), view.Saved{})
 
-	scope.Instances[1] = instance("b running replica demoted following", 1, 5)
+	scope.Instances[1] = instance("b running replica following", 1, 5)
 	_, refusal := decideWith(scope, view.Pause{Diverged: pause.Diverged}, nil)
 	require.NotNil(t, refusal)
 	require.Contains(t, refusal.Found, "earlier in this recovery")

@@ -46,6 +46,9 @@ func (i Instance) Describe() string {
 	if i.EndUnknown != nil {
 		line += " or later"
 	}
+	if i.IsUnsearched() {
+		line += "; its WAL has yet to be searched for damage"
+	}
 	if i.isDisabled {
 		line += "; its Patroni is disabled"
 	}
@@ -105,7 +108,7 @@ func (p Paused) whenKeysWereRead() string {
 
 // IsRoutine reports whether DescribeChoice has nothing that a person has to check.
 func (p Paused) IsRoutine() bool {
-	isUnusual := func(i Instance) bool { return !i.isComparable() || i.isDisabled }
+	isUnusual := func(i Instance) bool { return !i.isComparable() || i.isDisabled || i.IsUnsearched() }
 	hasDoubt := len(p.Doubts) > 0 || p.ConfigDoubt != ""
 	return p.Primary.Host != "" && !hasDoubt && !p.IsUnused() && !slices.ContainsFunc(p.Instances, isUnusual)
 }

@@ -26,7 +26,7 @@ const (
 	hasOtherWAL             // it is ahead, on another branch, or another database
 	hasOtherRecords         // the bytes differ at positions that both have
 	divergedBefore          // see haveDivergedBefore
-	isBeyondProof           // it was a primary, and the segment that would be compared is recycled
+	isBeyondProof           // it may have been a primary, and the segment that would be compared is recycled
 	hasOtherSlots           // see slotsOnlyOn
 	cannotBeCompared        // it is silent or empty, or the WAL of either could not be read
 )
@@ -99,7 +99,7 @@ func (p Paused) describeDoubt(d Doubt) string {
 			"as after pg_resetwal, or after a copy or a replica was started as a primary",
 			chosen, other, other.WAL.Timeline)
 	case d.reason == isBeyondProof:
-		return fmt.Sprintf("%s was a primary on timeline %d, and %s no longer has the WAL that would show "+
+		return fmt.Sprintf("%s may have been a primary on timeline %d, and %s no longer has the WAL that would show "+
 			"whether it has all of its rows", other, other.WAL.Timeline, chosen)
 	case d.reason == hasOtherSlots:
 		return fmt.Sprintf("%s lacks replication slots that the primary %s has: %s",

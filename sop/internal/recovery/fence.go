@@ -52,9 +52,12 @@ func (s Scope) Liftable() []Instance {
 }
 
 // IsExcluded reports whether a waiver has given up the rows of an instance, and it has no new copy of the data yet.
-// An empty data directory counts as one, because Patroni fills it from the primary.
+// An empty data directory counts as one if its data was set aside, because Patroni fills it from the primary. Any
+// other may be a disk that is not mounted.
 func (i Instance) IsExcluded() bool {
-	hasNewCopy := i.Unread == nil && (!i.hasData() || i.Data.HasBackupLabel)
+	isNew := func(dir string) bool { return !slices.Contains(i.Fence.EarlierCopies, dir) }
+	wasEmptied := !i.hasData() && slices.ContainsFunc(i.ExcludedCopies, isNew)
+	hasNewCopy := i.Unread == nil && (wasEmptied || i.Data.HasBackupLabel || i.isBeingCopied())
 	return i.Fence.Excluded && !hasNewCopy
 }
 
@@ -93,7 +96,10 @@ func DescribeFence(alike ...Instance) string {
 // which may be a link or a mount point, and fails rather than write over an earlier copy.
 func SetDataAside(i Instance) advice.Command {
 	dir := path.Clean(i.Config.DataDir)
-	aside := fmt.Sprintf("%s.excluded-%X", dir, uint64(i.Data.Checkpoint))
+	aside := fmt.Sprintf("%s%X", i.Config.Location().ExcludedCopyPrefix(), uint64(i.Data.Checkpoint))
+	if slices.Contains(i.ExcludedCopies, aside) {
+		aside += fmt.Sprintf("-%d", len(i.ExcludedCopies))
+	}
 	line := shell.Sprintf("mkdir -m 700 %[2]s && find -H %[1]s -mindepth 1 -maxdepth 1 -exec mv -t %[2]s {} +", dir, aside)
 	if i.isUp() {
 		line = i.stopCommand() + " && " + line

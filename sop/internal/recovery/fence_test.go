@@ -80,7 +80,11 @@ func TestWhenPatroniMayBeSignaled(t *testing.T) {
 func TestWhenAnExclusionEnds(t *testing.T) {
 	row := viewtest.RowsOf(t, func(h taggedHost) bool { return h.IsExcluded() })
 	row("it has its old data", tagged(aDownReplica, excluded), true)
-	row("its directory is empty", tagged("empty", excluded), false)
+	setAside := func(i *Instance) { i.ExcludedCopies = []string{"/pg/data.excluded-1"} }
+	row("its data was set aside", tagged("empty", excluded, setAside), false)
+	row("its disk may be unmounted", tagged("empty", excluded), true)
+	row("only an earlier exclusion has set data aside", tagged("empty", excluded, setAside,
+		func(i *Instance) { i.Fence.EarlierCopies = i.ExcludedCopies }), true)
 	row("it cannot be read", tagged("empty", excluded, func(i *Instance) { i.Unread = errors.New("denied") }), true)
 	row("it has a base backup", tagged(aDownReplica, excluded, func(i *Instance) { i.Data.HasBackupLabel = true }), false)
 }

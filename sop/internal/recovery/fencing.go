@@ -15,7 +15,8 @@ import (
 // Undisputed returns the chosen instance if it may lead as soon as etcd is back.
 func (r Return) Undisputed(v view.View) (Instance, bool) {
 	isOpen := func(d Doubt) bool { return !r.isProvenReplica(v, d) }
-	return r.Primary, r.Primary.Host != "" && !slices.ContainsFunc(unwaived(r.Doubts), isOpen)
+	searchesUnderPause := r.AwaitsSearch() && r.whyPauseIsUnusable() == ""
+	return r.Primary, r.Primary.Host != "" && !searchesUnderPause && !slices.ContainsFunc(unwaived(r.Doubts), isOpen)
 }
 
 // rivals returns the instances other than the undisputed one whose Patroni runs, or may start at a boot.
@@ -46,7 +47,7 @@ func (p Paused) hasDoubtAbout(i Instance) bool {
 }
 
 // chooseFences gives each of some instances the weakest fence that is enough.
-func (r *Return) chooseFences(v view.View, instances []Instance) {
+func (r *Return) chooseFences(v view.View, instances []Instance, target string) {
 	primaryMayServe := r.WhyPrimaryMayServe() != ""
 	for _, i := range instances {
 		mustKeepRunning := !i.PatroniIsOff() && (primaryMayServe || i.isBeingCopied() || i.MayRunAsPrimary())
@@ -63,13 +64,29 @@ func (r *Return) chooseFences(v view.View, instances []Instance) {
 			r.Stop = append(r.Stop, i)
 		}
 	}
+	r.chooseBlocks(v, target)
+	r.spareTheBest(v)
+}
+
+// spareTheBest sets no fence on the best instance that can be read, while a rival that may lack rows has none. The other
+// Patronis do not ask a fenced one for its position, so its fence would hand that rival the win.
+func (r *Return) spareTheBest(v view.View) {
+	isBest := r.Primary.is
+	exposed := slices.DeleteFunc(slices.Concat(r.ExposedRivals(v), r.RunningUnfenced()), isBest)
+	if len(exposed) == 0 || r.Primary.Fence.Exists() {
+		return
+	}
+	r.Spared = filter(slices.Concat(r.Tag, r.Stop), isBest)
+	r.Tag = slices.DeleteFunc(r.Tag, isBest)
+	r.Stop = slices.DeleteFunc(r.Stop, isBest)
 }
 
 // needsStop reports whether the tag is too weak, or does harm. A tagged Patroni still rewinds its instance, and promotes
-// it if the leader key names it. It also drops the instance's copies of the permanent slots.
+// it if the leader key names it. It also drops the instance's copies of the permanent slots. And a tool that has removed
+// the tag once will do so again, whereas a stop outlasts it.
 func (r Return) needsStop(v view.View, i Instance) bool {
 	mayHaveOwnRows := r.hasDoubtAbout(i) && i.hasReadableData() && !i.isUnmeasuredStandby()
-	return i.Fence.Stopped || mayHaveOwnRows || r.mayHoldLeaderKey(v, i) || r.knownConfig(v).HasPermanentSlots()
+	return i.Fence.Stopped || i.LacksItsTag() || mayHaveOwnRows || r.mayHoldLeaderKey(v, i) || r.knownConfig(v).HasPermanentSlots()
 }
 
 func (s Scope) mayHoldLeaderKey(v view.View, i Instance) bool {
@@ -103,10 +120,12 @@ func (i Instance) canBeTagged(v view.View) bool {
 }
 
 // IsLeftAlone is true for a Patroni that has no known unit, and for one that the user takes care of.
-func IsLeftAlone(v view.View, i Instance) bool {
+func IsLeftAlone(v view.View, i Instance) bool { return i.Config.Unit == "" || hasFenceWaiver(v, i) }
+
+func hasFenceWaiver(v view.View, i Instance) bool {
 	waived := v.WaivedSafeguards
 	forHost := safeguard.OnHost(safeguard.PatroniPaused, i.Host)
-	return i.Config.Unit == "" || slices.Contains(waived, forHost) || slices.Contains(waived, safeguard.PatroniPaused)
+	return slices.Contains(waived, forHost) || slices.Contains(waived, safeguard.PatroniPaused)
 }
 
 // RunningUnfenced returns the instances that could be promoted as soon as etcd is back, although their hosts answer.
@@ -200,6 +219,9 @@ func (r Return) DescribeFences() (lines []string) {
 	}
 	add(r.Tag, "to be fenced with the tag nofailover")
 	add(r.Stop, "to be fenced by a stop of Patroni, which also ends reads")
-	add(r.Unfenced, "cannot be fenced")
+	isBlocked := func(i Instance) bool { return slices.ContainsFunc(r.Blocks, isOf(i.Host)) }
+	add(filter(r.Unfenced, isBlocked), "to be kept from etcd's ports, on the hosts of the members that answer")
+	add(slices.DeleteFunc(slices.Clone(r.Unfenced), isBlocked), "cannot be fenced")
+	add(r.Spared, "not fenced, because an instance with fewer rows could then be promoted")
 	return lines
 }

@@ -119,7 +119,7 @@ func TestWhenFencesNeedAPause(t *testing.T) {
 	row("it expires under an alarm", o().full("leader", "a"), "fence+pause tag:b")
 	row("it expires in a lockout by certificates", o().by(Repair{LetsIn: true, MayEndLockout: true}), "fence+pause tag:b")
 	row("a replica is silent", o().c("silent"), "fence+pause tag:b unfenced:c doubt")
-	row("the key names that one", o().c("silent").survivorShows("c"), "fence+pause tag:a tag:b unfenced:c doubt")
+	row("the key names that one", o().c("silent").survivorShows("c"), "fence+pause tag:b unfenced:c spared:a doubt")
 
 	withoutA := func() *outage { return o().a("silent").c(aReplica, followsA) }
 	synchronous := configured(`{"synchronous_mode":true}`)
@@ -127,7 +127,7 @@ func TestWhenFencesNeedAPause(t *testing.T) {
 	row("its key is gone", withoutA().survivorShows(""), "fence+pause tag:b tag:c unfenced:a doubt")
 	row("it is given up", withoutA().with(waiving("postgres-leader:"+hostA)), "fence+pause tag:c unfenced:a")
 	row("it may have a synchronous standby", withoutA().b(aReplica, followsA, synchronous), "fence+pause tag:b tag:c unfenced:a doubt")
-	row("a replica is silent too", o().a("silent").c("silent"), "fence+pause tag:b unfenced:a unfenced:c doubt")
+	row("a replica is silent too", o().a("silent").c("silent"), "fence+pause unfenced:a unfenced:c spared:b doubt")
 }
 
 func TestARunThatFindsAnIdleLeaderKey(t *testing.T) {

@@ -32,6 +32,8 @@ type Instance struct {
 	// WAL is what it has. If EndUnknown says why that is not known, WAL is what it has at least.
 	WAL        pgdata.WAL
 	EndUnknown error
+	// ExcludedCopies are those of pgdata.ExcludedCopies.
+	ExcludedCopies []string
 
 	sources    activity.Sources // see State
 	standing   standing         // set by Decide
@@ -76,6 +78,7 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	problem := config.Unreadable
 	if config.DataDir != "" {
 		i.Data, problem = pgdata.Read(h.Facts, config.Location())
+		i.ExcludedCopies = pgdata.ExcludedCopies(h.Facts, config.Location())
 		i.configSaved = i.Data.ConfigSaved.Add(-h.Skew)
 	}
 	if problem != nil {

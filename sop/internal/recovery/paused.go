@@ -101,7 +101,7 @@ func (p Paused) IsUnused() bool {
 		return false
 	}
 	isKept := func(i Instance) bool { return !i.isAbsent && !isWaived(p.waived, i.Host) }
-	hasRunSinceSnapshot := p.pause.HadMembers || len(membersIn(p.keys)) > 0
+	hasRunSinceSnapshot := p.pause.HadMembers || len(p.keys.MemberAddresses()) > 0
 	return !hasRunSinceSnapshot || !slices.ContainsFunc(p.Instances, isKept)
 }
 

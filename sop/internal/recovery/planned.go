@@ -23,11 +23,12 @@ type Live struct {
 	ConfigRevision int64
 }
 
-// LiveScopes returns the scopes in View.LiveScopes that Patroni has created.
+// LiveScopes returns the scopes in View.LiveScopes that Patroni has created, except those that are left to it.
 func LiveScopes(v view.View) (all []Live) {
 	stored, _ := v.LiveScopes()
+	left := leftToPatroni(v)
 	for _, keys := range stored {
-		if s, exists := readLive(v, keys); exists {
+		if s, exists := readLive(v, keys); exists && !slices.Contains(left, s.Prefix) {
 			all = append(all, s)
 		}
 	}
@@ -58,7 +59,8 @@ func PresentScope(v view.View, prefix string) Scope {
 // ScopesInUse returns the scopes that use the cluster. Without its keys, it goes by the hosts.
 func ScopesInUse(v view.View) (all []Scope) {
 	if _, read := v.LiveScopes(); !read {
-		return Scopes(v, view.Saved{})
+		left := leftToPatroni(v)
+		return slices.DeleteFunc(Scopes(v, view.Saved{}), func(s Scope) bool { return slices.Contains(left, s.Prefix) })
 	}
 	for _, s := range LiveScopes(v) {
 		all = append(all, s.Scope)

@@ -52,6 +52,11 @@ type Return struct {
 	Precaution Precaution
 	// Tag and Stop have the instances that get each kind of fence. Unfenced need one, and cannot get it.
 	Tag, Stop, Unfenced []Instance
+	// Spared is the Primary if it gets no fence although it is in doubt; see spareTheBest.
+	Spared []Instance
+	// Blocks keep the silent ones of the Unfenced from etcd until there is a pause or a leader. Unblock has the
+	// blocks of earlier runs that are not needed any more.
+	Blocks, Unblock []view.Block
 }
 
 // Resumes reports whether the repair ends with the rule, and with the end of a pause.
@@ -60,7 +65,10 @@ func (r Return) Resumes() bool {
 }
 
 // HasFences reports whether an instance gets a fence, or has one that the repair is to lift.
-func (r Return) HasFences() bool { return len(r.Tag)+len(r.Stop)+len(r.Liftable()) > 0 }
+func (r Return) HasFences() bool { return len(r.Tag)+len(r.Stop)+len(r.Liftable())+len(r.Blocks) > 0 }
+
+// hasEarlierFences reports whether a run has left a fence or a block that a repair would lift.
+func (s Scope) hasEarlierFences() bool { return len(s.Liftable())+len(s.blocks) > 0 }
 
 // StartsPatroni reports whether the repair starts the Patroni of the chosen instance, without a pause.
 func (r Return) StartsPatroni(v view.View) bool {
@@ -91,7 +99,7 @@ func MayNeedPrecaution(v view.View) bool {
 			return true
 		}
 	}
-	return false
+	return len(view.Blocks(v)) > 0
 }
 
 // Returns decides for each scope in use. The View must have the data directories.
@@ -105,10 +113,17 @@ func Returns(v view.View, repair Repair) (all []Return) {
 // scopesToRepair also has the fenced scopes of which etcd shows no keys, such as those of the v2 API.
 func scopesToRepair(v view.View) []Scope {
 	scopes := ScopesInUse(v)
+	var fenced []string
 	for _, i := range FencedInstances(v) {
-		isListed := slices.ContainsFunc(scopes, func(s Scope) bool { return s.Prefix == i.Config.Prefix })
-		if !isListed && i.Config.Prefix != "" {
-			scopes = append(scopes, PresentScope(v, i.Config.Prefix))
+		fenced = append(fenced, i.Config.Prefix)
+	}
+	for _, b := range view.Blocks(v) {
+		fenced = append(fenced, b.Prefix)
+	}
+	for _, prefix := range fenced {
+		isListed := slices.ContainsFunc(scopes, func(s Scope) bool { return s.Prefix == prefix })
+		if !isListed && prefix != "" {
+			scopes = append(scopes, PresentScope(v, prefix))
 		}
 	}
 	return scopes
@@ -117,12 +132,13 @@ func scopesToRepair(v view.View) []Scope {
 func (s Scope) returnAfter(v view.View, repair Repair) Return {
 	r := Return{Paused: Live{Scope: s}.Choice(v)}
 	paused, isPaused := PausedScope(v, s.Prefix)
-	hasFences := len(s.Liftable()) > 0
-	isUnfinished := repair.finishes(paused.pause.By) || slices.ContainsFunc(s.Liftable(), repair.lifts)
+	hasFences := s.hasEarlierFences()
+	isUnfinished := repair.finishes(paused.pause.By) || repair.liftsAny(s.Liftable(), s.blocks)
 	findsIdleKey := repair.findsIdleKey(v, s)
 	canGoOn := AcceptsWrites(v) && (isUnfinished || findsIdleKey)
 	switch {
 	case !repair.LetsIn && !canGoOn:
+		return r
 	case isPaused && repair.finishes(paused.pause.By):
 		r.Paused = paused
 		r.Precaution = OnlyResume
@@ -138,6 +154,7 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 	case hasFences, findsIdleKey, s.canLoseRows(v, repair):
 		r.protect(v, repair)
 	}
+	r.Unblock = r.blocksToLift()
 	return r
 }
 
@@ -151,7 +168,7 @@ func (r *Return) protect(v view.View, repair Repair) {
 		r.Precaution = PauseFirst
 		return
 	}
-	r.chooseFences(v, atRisk)
+	r.chooseFences(v, atRisk, repair.Target)
 	r.Precaution = Fence
 	if canPause && r.needsPause(v, repair) {
 		r.Precaution = FenceAndPause
@@ -190,9 +207,12 @@ func (r Repair) finishes(target string) bool {
 	return r.LetsIn || r.Target == target
 }
 
-// lifts reports whether the repair takes up the fence of an instance, even if etcd needs no repair any more.
-func (r Repair) lifts(i Instance) bool {
-	return !i.IsExcluded() && (StartsMembers(r.Target) || r.finishes(i.Fence.By))
+// liftsAny reports whether the repair takes up one of some fences or blocks, even if etcd needs no repair any more.
+func (r Repair) liftsAny(fenced []Instance, blocks []view.Block) bool {
+	takesUp := func(target string) bool { return StartsMembers(r.Target) || r.finishes(target) }
+	liftsFence := func(i Instance) bool { return !i.IsExcluded() && takesUp(i.Fence.By) }
+	liftsBlock := func(b view.Block) bool { return takesUp(b.By) }
+	return slices.ContainsFunc(fenced, liftsFence) || slices.ContainsFunc(blocks, liftsBlock)
 }
 
 // HasBegun reports whether a run has left a pause or a fence behind that a target takes up.
@@ -200,7 +220,7 @@ func HasBegun(v view.View, target string) bool {
 	repair := Repair{Target: target}
 	pauses, _ := v.PausedScopes()
 	isItsPause := func(p view.PausedScope) bool { return repair.finishes(p.By) }
-	return slices.ContainsFunc(pauses, isItsPause) || slices.ContainsFunc(FencedInstances(v), repair.lifts)
+	return slices.ContainsFunc(pauses, isItsPause) || repair.liftsAny(FencedInstances(v), view.Blocks(v))
 }
 
 // OutlastsRunOf reports whether a run of some target leaves the pause as it is, because a user has asked for it.
@@ -275,7 +295,7 @@ func (r Repair) GivesEtcdBack(v view.View) bool {
 			mayWaitUnseen := i.IsSilent() && !AcceptsWrites(v)
 			return mayWaitUnseen || s.getsEtcdBack(v, r, i)
 		}
-		isAffected := len(s.Liftable()) > 0 || slices.ContainsFunc(s.Instances, waits)
+		isAffected := s.hasEarlierFences() || slices.ContainsFunc(s.Instances, waits)
 		return r.findsIdleKey(v, s) || (r.LetsIn && isAffected)
 	})
 }
@@ -372,17 +392,21 @@ func (i Instance) RestartSparesPostgres() bool { return i.Status.Paused && i.kil
 // IsForRepair reports whether a repair or pausePatroni has made the pause.
 func (p Paused) IsForRepair() bool { return p.pause.By != "" }
 
+// UsesV3API reports whether a pause that etcdrill stores reaches every Patroni of the scope.
+func (s Scope) UsesV3API() bool { return !slices.ContainsFunc(s.Instances, Instance.hasUsedV2API) }
+
 // PauseOnRequest is the precaution for a repair by hand, which may do anything to any Patroni.
 func (s Scope) PauseOnRequest(v view.View) Return {
 	r := Return{Paused: Live{Scope: s}.Choice(v)}
 	r.decideWithoutExcused(v)
 	switch {
 	case s.isKnownToBePaused(v):
-	case AcceptsWrites(v) && !slices.ContainsFunc(s.Instances, Instance.hasUsedV2API):
+	case AcceptsWrites(v) && s.UsesV3API():
 		r.Precaution = PauseFirst
 	default:
 		r.Precaution = Fence
-		r.chooseFences(v, r.rivals(v))
+		r.chooseFences(v, r.rivals(v), string(advice.TargetPausePatroni))
 	}
+	r.Unblock = r.blocksToLift()
 	return r
 }

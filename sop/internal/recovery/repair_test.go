@@ -121,6 +121,7 @@ func describeReturn(v view.View, r Return) string {
 	add("tag", r.Tag)
 	add("stop", r.Stop)
 	add("unfenced", r.Unfenced)
+	add("spared", r.Spared)
 	if r.StartsPatroni(v) {
 		words = append(words, "start")
 	}
@@ -275,10 +276,10 @@ func TestRepairWithASilentHost(t *testing.T) {
 	row("etcd has no position", noC().serving("status", "{}"), "pause doubt")
 	row("there was a failover", noC().serving("history", `[[1,3,"x"]]`), "pause doubt")
 	row("no instance is known to have led", noC().a(aReplica).serving(), "pause doubt")
-	row("it would hear of no better instance", newOutage().b("silent"), "fence+pause stop:a unfenced:b doubt")
+	row("it would hear of no better instance", newOutage().b("silent"), "fence+pause unfenced:b spared:a doubt")
 	row("it has etcd already", newOutage().b("silent").serving(), "nothing")
 	row("it would ask the demoted primary", noC().a("running replica demoted", startedAt(1)), "fence+pause stop:b unfenced:c")
-	row("that one is held for a doubt", noC().a("running replica demoted"), "fence+pause stop:a stop:b unfenced:c doubt")
+	row("that one is held for a doubt", noC().a("running replica demoted"), "fence+pause stop:b unfenced:c spared:a doubt")
 }
 
 func TestWhichHostStaysExcused(t *testing.T) {

@@ -57,6 +57,7 @@ func safeguardsFor(scopeIn func(view.View) (Paused, bool)) []plan.Safeguard {
 		plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkHasCandidate)},
 		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkNoDoubt)}),
 		plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkWaiversSuffice)},
+		plan.Safeguard{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkIsSearched)},
 		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresConfig, Show: config, Holds: check(Paused.checkConfig)}),
 	}
 }
@@ -127,7 +128,7 @@ func (p Paused) checkHasCandidate() error {
 // adviceIfGone offers to delete the keys of a scope, unless anything suggests that an instance still exists.
 func (p Paused) adviceIfGone() advice.Text {
 	mayExist := func(i Instance) bool { return !i.isGone() }
-	if slices.ContainsFunc(p.Instances, mayExist) || len(membersIn(p.keys)) > 0 {
+	if slices.ContainsFunc(p.Instances, mayExist) || len(p.keys.MemberAddresses()) > 0 {
 		return advice.Text{}
 	}
 	return advice.Say(". If it does not use this etcd any more, delete its keys: %s",

@@ -20,6 +20,7 @@ type Scope struct {
 	// host that may have one.
 	Instances []Instance
 	keys      dcs.Keys
+	blocks    []view.Block // of earlier runs
 }
 
 // Name returns the name that Patroni has for the scope, with the group of Citus if there is one.
@@ -116,7 +117,7 @@ func (i Instance) worksWithOtherEtcd() bool {
 // scope accounts for every instance of one scope. named has the addresses of those that keys name,
 // and remembered the hosts that the scope had when it was paused.
 func (s site) scope(prefix string, keys dcs.Keys, named map[string]string, remembered []string) Scope {
-	scope := Scope{Prefix: prefix, keys: keys, Instances: s.inScope(prefix)}
+	scope := Scope{Prefix: prefix, keys: keys, Instances: s.inScope(prefix), blocks: blocksOf(s.view, prefix)}
 	unplaced := s.search(func(x *index) []Instance { return x.unplaced })
 	absent := s.search(func(x *index) []Instance { return x.absent })
 	if slices.ContainsFunc(scope.Instances, listsMember) {
@@ -274,22 +275,10 @@ func keysByScope(keys map[string]string) map[string]dcs.Keys {
 	return scopes
 }
 
-// membersIn returns the address of each instance that has a member key. It is "" if the key cannot be decoded.
-func membersIn(keys dcs.Keys) map[string]string {
-	members := map[string]string{}
-	for _, name := range keys.MemberNames() {
-		member, err := keys.Member(name)
-		if err != nil || member.APIURL != "" { // the value of another program has no api_url
-			members[name] = member.Address()
-		}
-	}
-	return members
-}
-
 // namedIn returns the address of each instance that the keys "members" and "failsafe" name.
 func namedIn(keys dcs.Keys) map[string]string {
 	named, _ := keys.Failsafe() // see undecodableKeys
-	for name, address := range membersIn(keys) {
+	for name, address := range keys.MemberAddresses() {
 		named[name] = cmp.Or(address, named[name])
 	}
 	return named

@@ -55,7 +55,7 @@ func (s Scope) newPause(site site, snapshot view.Saved) (dcs.Config, view.Pause)
 	pause.Named = site.addressesByName(s.Prefix, s.keys, snapshot)
 	pause.Hosts = s.hostsToRemember(site.rememberedBy(earlier))
 	isInUse := func(i Instance) bool { return i.hasData() && listsMember(i) && !i.IsRetired() }
-	pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, isInUse)
+	pause.HadMembers = len(s.keys.MemberAddresses()) > 0 || slices.ContainsFunc(s.Instances, isInUse)
 	pause.Primary, pause.Confirmed = s.lastPrimary()
 	pause.Leader = s.leaderIn(snapshot)
 	pause.Failovers, _ = s.failovers() // one that cannot be decoded excuses no WAL

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
@@ -142,7 +143,10 @@ func stopForRepair(v view.View, r recovery.Return, i recovery.Instance, target s
 // while isSpared holds, unless an earlier run has begun them.
 func exclude(v view.View, i recovery.Instance, target string, isSpared plan.Condition) []plan.Step {
 	i = withStop(v, i, target)
-	i.Fence.Excluded = true
+	if !i.Fence.Excluded {
+		i.Fence.Excluded = true
+		i.Fence.EarlierCopies = i.ExcludedCopies
+	}
 	i.Fence.Units = textfmt.AppendNew([]string{i.Config.Unit}, i.Fence.Units...) // it has to run to make the new copy
 	hasNotBegun := whenRead(i, func(now recovery.Instance, _ view.View) error {
 		if now.Fence.Excluded {
@@ -262,17 +266,22 @@ func CanFence(r recovery.Return) plan.Safeguard {
 	})
 }
 
-// NoSilentRival refuses if a host is silent whose Patroni may promote the wrong instance when it boots.
-func NoSilentRival(r recovery.Return) plan.Safeguard {
-	return unfencedSafeguard(r.SilentRivals(), func(i recovery.Instance) plan.Refusal {
+// NoSilentRival refuses if a host is silent whose Patroni may reach etcd when it boots, and promote the wrong instance.
+func NoSilentRival(v view.View, r recovery.Return) plan.Safeguard {
+	return unfencedSafeguard(r.ExposedRivals(v), func(i recovery.Instance) plan.Refusal {
+		hint := "keep " + i.Host + " off until etcd has a quorum, and then run the same command again. " +
+			"Only the last primary's host may boot before that. If etcd needs the member on " + i.Host + ", " +
+			"boot that host without its network, run \"systemctl disable --now patroni\" there, connect it, and run " +
+			"the same command again. Enable and start that Patroni once the cluster has a primary"
+		if blocked := recovery.BlockedHosts(r.Blocks); slices.Contains(blocked, i.Host) {
+			hint = "boot the silent hosts one at a time, and after each run the same command again, which fences that " +
+				"instance and lifts its block. Until then, these cannot reach the members that answer: " + strings.Join(blocked, ", ")
+		}
 		return plan.Refusal{
-			Found: fmt.Sprintf("%s is not safe: %s does not answer, so it has no fence, and etcd cannot store a pause. "+
-				"If that host boots and etcd has a quorum, its Patroni may promote an instance that lacks rows", r.Name(), i.Host),
+			Found: fmt.Sprintf("%s is not safe: %s does not answer, etcd cannot store a pause, and %s. If that host boots "+
+				"and finds a quorum, its Patroni may promote an instance that lacks rows", r.Name(), i.Host, r.WhyMayReachEtcd(v, i)),
 			Needed: "a fence on each instance but the last primary, or a pause",
-			Hint: advice.Say("keep " + i.Host + " off until etcd has a quorum, and then run the same command again. " +
-				"Only the last primary's host may boot before that. If etcd needs the member on " + i.Host + ", " +
-				"boot that host without its network, run \"systemctl disable --now patroni\" there, connect it, and run " +
-				"the same command again. Enable and start that Patroni once the cluster has a primary"),
+			Hint:   advice.Say(hint),
 		}
 	})
 }

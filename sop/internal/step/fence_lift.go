@@ -107,6 +107,7 @@ func undoStop(v view.View, i recovery.Instance, needs []plan.Safeguard) []plan.S
 	var steps []plan.Step
 	if fence := i.Fence; fence.Excluded { // first, because the new copy cannot be distinguished from the old one later
 		fence.Excluded = false
+		fence.EarlierCopies = nil
 		fence.Tagged = false
 		steps = append(steps, writeFile(plan.StepRecordPatroniStart, "end the exclusion", i.Host, plan.FenceRecord(i.Config.Unit, fence)))
 	}

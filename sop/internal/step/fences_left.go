@@ -49,7 +49,7 @@ func FencesLeft(v view.View) (all []PostgresProblem) {
 		}
 		all = append(all, problem)
 	}
-	return all
+	return append(all, blocksLeft(v)...)
 }
 
 func haveSameFence(a, b recovery.Instance) bool {
@@ -64,10 +64,13 @@ func Exclusions(v view.View) (all []PostgresProblem) {
 			continue
 		}
 		problem := fenceProblem(v, i)
-		if i.Data.HasData {
-			problem.Remedy = []advice.Command{recovery.SetDataAside(i), problem.Remedy[0]}
-		} else { // only root can read the data directory
+		problem.Remedy = []advice.Command{recovery.SetDataAside(i), problem.Remedy[0]}
+		switch {
+		case i.Data.HasData:
+		case i.Unread != nil: // only root can read the data directory
 			problem.Remedy = []advice.Command{advice.StatusAsRoot()}
+		default:
+			problem.Manual = fmt.Sprintf("%s on %s has no data: make sure that its disk is mounted", i.Config.DataDir, i.Host)
 		}
 		all = append(all, problem)
 	}
@@ -92,6 +95,12 @@ func UnseenFences(steps []plan.Step, v view.View) (all []PostgresProblem) {
 		call, _ := plan.SystemctlOf(s.Act)
 		h := v.HostOrZero(s.Host)
 		switch {
+		case s.ID == plan.StepBlockHost && !h.Reachable():
+			all = append(all, PostgresProblem{
+				Text:   fmt.Sprintf("%s does not answer, and may still keep another host from etcd", s.Host),
+				Manual: "bring that host back",
+				Remedy: []advice.Command{advice.Run(advice.TargetStartCluster)},
+			})
 		case s.ID != plan.StepTagPatroni && s.ID != plan.StepStopPatroni:
 		case !h.Reachable():
 			all = append(all, PostgresProblem{

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -32,8 +33,8 @@ func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Ste
 	return plan.ForScope(s.Prefix, step)[0]
 }
 
-// pauseForRepair is PauseScope for a run of some target.
-func pauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
+// PauseForRepair is PauseScope for a run of some target.
+func PauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
 	pause := PauseScope(v, r.Scope, plan.PausePatroni{Prefix: r.Prefix, By: target})
 	return plan.ForClient("patroni", WithSafeguards(pause, guard.NoAlarm()))[0]
 }
@@ -41,9 +42,13 @@ func pauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
 // BeforeRepair returns the steps of a precaution that come before etcd is back.
 func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	if r.Precaution == recovery.PauseFirst {
-		return []plan.Step{pauseForRepair(v, r, target)}
+		return []plan.Step{PauseForRepair(v, r, target)}
 	}
-	return plan.ForScope(r.Prefix, setFences(v, r, target)...)
+	steps := setFences(v, r, target)
+	if r.SearchesBeforeRepair() && target != string(advice.TargetPausePatroni) {
+		steps = append(steps, plan.ForClient("patroni", searchBeforeRepair(r.Primary))...)
+	}
+	return plan.ForScope(r.Prefix, steps...)
 }
 
 // StartBeforeRepair returns the step that starts the Patroni of the chosen instance, unless that has to wait for etcd.
@@ -67,7 +72,8 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	case recovery.Fence:
 		return s.withoutPause(v, r)
 	case recovery.FenceAndPause:
-		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(r)...), s.steps(v))
+		pause := []plan.Step{PauseForRepair(v, r, target)}
+		return append(s.inLane(v, slices.Concat(pause, LiftBlocksOnceProtected(v, r), awaitStops(r))...), s.steps(v)...)
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
 	case recovery.OnlyLift:
@@ -95,6 +101,7 @@ func (s pausedScope) withoutPause(v view.View, r recovery.Return) []plan.Step {
 	steps = slices.Concat(
 		steps,
 		[]plan.Step{waitForPrimary(v, r)},
+		LiftBlocksOnceProtected(v, r),
 		awaitStops(r),
 		exclusions,
 		s.lift(v, others, isProtected(s.Scope)),

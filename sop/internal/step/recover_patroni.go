@@ -112,6 +112,7 @@ func (s pausedScope) steps(v view.View) []plan.Step {
 	first, later := s.chosenAndOthers(v, s.LeaderFirst())
 	steps := slices.Concat(
 		[]plan.Step{s.recordDivergence()},
+		s.searches(),
 		s.lift(v, fencedFirst, isProtected(s.Scope)),
 		s.restartLockedOut(v, first),
 		startPatroni,

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/survey"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -60,6 +61,10 @@ func DraftInventory(ctx context.Context, s *observe.Observer, from inventory.Hos
 		sources = append(sources, advice.CredentialSource{Host: h.Addr, Installation: &h.Reading.Installation, Facts: h.Facts})
 		v.Newcomers = append(v.Newcomers, at(h.Addr))
 	}
+	if c.DatabaseHosts, err = databaseHostsOf(ctx, s, c); err != nil {
+		unread := "Patroni's keys could not be read. List the Patroni hosts that are not members in the group postgres_cluster."
+		notes += textfmt.WrapText("", "", unread)
+	}
 	if _, err := s.PKI.Load(); err != nil || !c.Listed {
 		if seen, commands := observe.FetchCredentials(sources, s.PKI, !c.Listed); !seen.IsEmpty() {
 			where := seen.String()
@@ -79,6 +84,29 @@ func DraftInventory(ctx context.Context, s *observe.Observer, from inventory.Hos
 		}
 	}
 	return c.Inventory(connection), notes, nil
+}
+
+// databaseHostsOf returns the hosts that Patroni's keys name, other than those of the members. It logs in to none.
+func databaseHostsOf(ctx context.Context, s *observe.Observer, c *survey.Cluster) (addresses []string, err error) {
+	if !c.Listed {
+		return nil, errors.New("no member answers")
+	}
+	var v view.View
+	for _, h := range c.Hosts {
+		v.Hosts = append(v.Hosts, view.HostView{Name: h.Name, Facts: h.Facts})
+	}
+	for _, h := range c.Hosts {
+		if view.IsHostLocal(h.ClientURL) { // that would be another etcd, on the admin host
+			continue
+		}
+		if v.Roster, err = s.RosterAt(ctx, v, h.ClientURL); err == nil {
+			break
+		}
+	}
+	for _, h := range recovery.DatabaseHosts(recovery.UnlistedScopes(v, false)) {
+		addresses = append(addresses, h.Address)
+	}
+	return addresses, err
 }
 
 // hasPatroni reports whether a host has a Patroni that runs, or that has a unit and a configuration.

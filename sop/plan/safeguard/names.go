@@ -151,6 +151,7 @@ const (
 	LivingQuorum        = "living-quorum"
 	Unfenced            = "unfenced"
 	PatroniPaused       = "patroni-paused"
+	PostgresListed      = "postgres-listed"
 	PatroniBusy         = "patroni-busy"
 	PostgresLeader      = "postgres-leader"
 	PatroniAPI          = "patroni-api"

@@ -837,6 +837,13 @@ var topics = []struct {
 		Risk: "a Patroni that is neither paused nor fenced may promote a replica that lacks rows. " +
 			"It also restarts its primary as a replica when etcd stops",
 	}, {
+		Name: "postgres-listed",
+		Checks: "refuses a repair of etcd, and `stopCluster`, if Patroni's keys show an instance on a host that the inventory " +
+			"lacks. The waiver takes the name of the PostgreSQL cluster. `etcd_foreign_scopes` names the clusters of others",
+		Risk: "that cluster is left to Patroni, without a fence or a pause. Patroni may promote a replica that lacks rows, " +
+			"and rewind the instance that has them",
+		ByHand: show.Shell("etcdctl get --prefix --keys-only --consistency=s /"),
+	}, {
 		Name: "patroni-busy",
 		Checks: "refuses to stop or restart a Patroni, also together with etcd or by a reboot, while it rewinds its " +
 			"instance, takes a base backup or bootstraps a cluster",

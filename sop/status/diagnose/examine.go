@@ -59,6 +59,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	v = s.ProbeClients(ctx, v, view.Scope{}.ProbeClients())
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
 	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
+	v = s.ReadRoster(ctx, v)
 	v.OldMembers = s.FindOldMembers(ctx, first)
 	v.Admin.UnfinishedRunbooks = s.StateDir().UnfinishedRunbooks()
 	v.Admin.LossBetweenBackups = findLossBetweenBackups(v)

@@ -316,7 +316,16 @@ func remedyCases() map[string]func(c *remedyCase) {
 		},
 		"postgres-excluded": func(c *remedyCase) {
 			m := c.fenceReplica(view.Fence{By: "startMember", Stopped: true, Units: []string{config.PatroniUnit}, Excluded: true})
-			c.runsOnHost = func() { m.Patroni.IsEmpty = true }
+			c.runsOnHost = func() {
+				m.Patroni.IsEmpty = true
+				m.Mkdir("/pg/data.excluded-3E8", "root", "root", 0o700)
+			}
+		},
+		"postgres-unlisted": func(c *remedyCase) {
+			c.UpWith()
+			c.Postgres("pg-test", fake.VIP, fake.PgHosts...)
+			c.Etcd().Keys["/pg/pg-test/initialize"] = &mvccpb.KeyValue{Key: []byte("/pg/pg-test/initialize"), Value: []byte("7000000000000000001")}
+			c.byHand = func() { c.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-test": fake.PgHosts})) }
 		},
 		"postgres-not-safe": func(c *remedyCase) {
 			primary := c.World.Machines[c.WithClients(3).Leader].Patroni

@@ -38,6 +38,7 @@ func (r Rule) Description() string { return cmp.Or(r.meaning, r.Cause.Text) }
 func Rules() []Rule {
 	return slices.Concat(
 		inventoryRules(),
+		[]Rule{unlistedPostgresRule()},
 		accessRules(),
 		[]Rule{oldClusterRule()},
 		SettingsRules(),

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -158,18 +157,4 @@ func (s siteClients) adviseMissingKey(f *advice.Finding) {
 		Commands: []advice.Command{edit},
 	}})
 	s.restartOf(c).offer(f, "its file is right, and it is a replica of the primary that uses this etcd")
-}
-
-// uncheckedInstances names the Patronis of which only the key was seen.
-func uncheckedInstances(v view.View) []advice.Note {
-	var names []string
-	for _, r := range census.Instances(v) {
-		if _, isKnown := v.Host(r.Host); r.IsOnlyAKey() && !isKnown {
-			names = append(names, r.Name+" on "+cmp.Or(r.Host, "an unknown host"))
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return advice.NewNotes("Patroni outside the inventory was not checked: " + strings.Join(names, ", "))
 }

@@ -32,7 +32,12 @@ func fencesLeft(v view.View) (all []advice.Finding) {
 func excludedInstances(v view.View) (all []advice.Finding) {
 	for _, problem := range step.Exclusions(v) {
 		f := findingOfFence(problem)
-		if len(problem.Remedy) > 1 {
+		if problem.Manual != "" {
+			f.Advice = advice.Steps{
+				advice.Say(problem.Manual + ". Otherwise the old rows come back with that disk."),
+				advice.Do(problem.Remedy...).OnlyIf("the disk is mounted, and you have emptied the directory yourself"),
+			}
+		} else if len(problem.Remedy) > 1 {
 			f.Advice = advice.Steps{
 				advice.Say("Move its data aside, which keeps its rows. " +
 					"startCluster then lifts the fence, and Patroni copies the primary's data."),

@@ -26,7 +26,7 @@ func UncheckedIn(v view.View) Unchecked {
 	return Unchecked{
 		NeedRoot: slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v), hiddenClients, hiddenAPIs),
 		Others: slices.Concat(otherClients, otherAPIs, unfollowedSettings(v),
-			uncheckedInstances(v), uncheckedPostgres(v), uncheckedData(v), uncheckedHealth(v), uncheckedLostHosts(v)),
+			uncheckedScopes(v), uncheckedPostgres(v), uncheckedData(v), uncheckedHealth(v), uncheckedLostHosts(v)),
 		HiddenClients: len(hiddenClients) > 0,
 	}
 }

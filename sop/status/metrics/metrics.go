@@ -94,6 +94,9 @@ func (f *File) addPostgres(r report.Report, v view.View) {
 	for _, i := range recovery.FencedInstances(v) {
 		fences.WithLabelValues(label(i.Host)).Inc()
 	}
+	for _, name := range recovery.BlockedHosts(view.Blocks(v)) {
+		fences.WithLabelValues(label(name)).Inc()
+	}
 	paused := f.gauges("postgres_paused", "1 if Patroni is paused, so that there is no failover.", "postgres_cluster")
 	for _, p := range r.Postgres {
 		if isKnown := p.Paused || len(p.Unanswered) < len(p.Hosts); isKnown {

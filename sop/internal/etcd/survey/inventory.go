@@ -63,7 +63,7 @@ func (c *Cluster) Inventory(connection map[string]string) string {
 	return b.String() + section("      ", "vars", group) + c.databaseGroup()
 }
 
-// databaseGroup lists the hosts that have Patroni, so that they stay in the inventory when their members leave.
+// databaseGroup lists the hosts that have Patroni. Those of members then stay in the inventory when their members leave.
 func (c *Cluster) databaseGroup() string {
 	var entries string
 	for _, h := range c.Hosts {
@@ -72,6 +72,9 @@ func (c *Cluster) databaseGroup() string {
 			setUnless(vars, "ansible_host", quoted(h.Addr), quoted(h.Name))
 			entries += entry(h, vars)
 		}
+	}
+	for _, address := range c.DatabaseHosts {
+		entries += entry(&Host{Name: address}, nil)
 	}
 	if entries == "" {
 		return ""

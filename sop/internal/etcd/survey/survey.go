@@ -48,7 +48,9 @@ type Cluster struct {
 	Hosts    []*Host // sorted by member name; until then, the one that the survey started from is first
 	Listed   bool    // they are from the member list
 	Warnings []string
-	unit     string // set if the inventory has to name it
+	// DatabaseHosts are the addresses in Patroni's keys that no member's host has. The caller sets them.
+	DatabaseHosts []string
+	unit          string // set if the inventory has to name it
 }
 
 const hostsFile = "/etc/hosts"

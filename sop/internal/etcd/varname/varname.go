@@ -14,6 +14,7 @@ const (
 	Version           = "etcd_version"
 	RootPassword      = "etcd_root_password"
 	ExtraConfig       = "etcd_extra_config"
+	ForeignScopes     = "etcd_foreign_scopes"
 	SystemdUnit       = "etcd_systemd_unit"
 	Conf              = "etcd_conf"
 	Scheme            = "etcd_scheme"
@@ -39,7 +40,7 @@ func Settings() []string {
 func SameOnAllMembers() []string {
 	return append(Release(),
 		"etcd_cluster", HeartbeatInterval, QuotaBackendBytes, RootPassword,
-		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", Scheme,
+		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", ForeignScopes, Scheme,
 		CertValidity, "admin_ip", "prometheus_sd_dir",
 	)
 }

@@ -134,7 +134,17 @@ func (c Config) IgnoredSlots() (entries []Config) {
 }
 
 // IsPermanentSlot reports whether Patroni keeps a replication slot on every primary.
-func (c Config) IsPermanentSlot(slot string) bool { return ParseConfig(c["slots"])[slot] != nil }
+func (c Config) IsPermanentSlot(slot string) bool { return c.permanentSlots()[slot] != nil }
 
 // HasPermanentSlots reports whether there is any such slot.
-func (c Config) HasPermanentSlots() bool { return len(ParseConfig(c["slots"])) > 0 }
+func (c Config) HasPermanentSlots() bool { return len(c.permanentSlots()) > 0 }
+
+// permanentSlots returns the first of the three settings for them that is not empty, as Patroni does.
+func (c Config) permanentSlots() Config {
+	for _, name := range []string{"permanent_replication_slots", "permanent_slots", "slots"} {
+		if slots := ParseConfig(c[name]); len(slots) > 0 {
+			return slots
+		}
+	}
+	return nil
+}

@@ -102,6 +102,18 @@ func (k Keys) MemberNames() (names []string) {
 	return names
 }
 
+// MemberAddresses returns the address of each instance that has a member key. It is "" if the key cannot be decoded.
+func (k Keys) MemberAddresses() map[string]string {
+	members := map[string]string{}
+	for _, name := range k.MemberNames() {
+		member, err := k.Member(name)
+		if err != nil || member.APIURL != "" { // the value of another program has no api_url
+			members[name] = member.Address()
+		}
+	}
+	return members
+}
+
 // A Status is the key "status", which the leader writes.
 type Status struct {
 	// Position is the leader's last WAL position; zero if it has written none.

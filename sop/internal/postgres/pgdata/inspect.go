@@ -21,21 +21,34 @@ var inspectScript string
 // InspectionName is the name under which the script of an Inspection runs.
 const InspectionName = "etcdrill-inspect-wal"
 
-// InspectionTrial returns the trial whose result ParseInspection reads.
-func InspectionTrial(l Location, d Dir) host.Trial {
-	timeline, redo := strconv.Itoa(d.Timeline), strconv.FormatUint(uint64(d.Redo), 10)
-	return host.Trial{
+// InspectionTrial returns the trial whose result ParseInspection reads. It does not search for damage.
+func InspectionTrial(l Location, d Dir) host.Trial { return SearchTrial(l, d, Search{Time: NoSearch}) }
+
+// SearchTrial is InspectionTrial with a search for damage.
+func SearchTrial(l Location, d Dir, search Search) host.Trial {
+	timeline := strconv.Itoa(d.Timeline)
+	from := strconv.FormatUint(uint64(max(d.Redo, search.From)), 10)
+	trial := host.Trial{
 		Program: "/bin/sh",
-		Args:    []string{"-c", inspectScript, InspectionName, l.DataDir, l.BinDir, timeline, redo},
+		Args:    []string{"-c", inspectScript, InspectionName, l.DataDir, l.BinDir, timeline, from, string(search.Time)},
 		User:    d.Owner,
 	}
+	if search.Time == WholeSearch {
+		trial.Seconds = wholeSearchSeconds
+	}
+	return trial
 }
 
 // An Inspection has what the files of a data directory do not show.
 type Inspection struct {
 	timelines map[int]span
 	problem   error
+
+	isUnsearched bool
 }
+
+// Problem says why the inspection does not show where the WAL ends, or returns nil.
+func (in Inspection) Problem() error { return in.problem }
 
 // A span is the last unbroken part of the WAL on a timeline. Its end is zero if it has no record.
 type span struct {
@@ -66,6 +79,8 @@ func ParseInspection(tried host.Tried) Inspection {
 
 				endsWithShutdown: last.isShutdown,
 			}
+		case line == unsearchedLine:
+			in.isUnsearched = true
 		default:
 			in.problem = cmp.Or(in.problem, errors.New(line))
 		}

@@ -3,11 +3,13 @@
 # It changes nothing.
 #
 # Arguments: the data directory, the directory of PostgreSQL's programs or '', the first timeline,
-#            and the position at which a start would begin to replay.
+#            the position from which a start would replay, and the seconds for the search for damage
+#            there, or 'none'.
 # Output:    for each timeline:
 #            wal TIMELINE START SEGMENT_SIZE PAGE_SIZE FIRST_RECORD|LAST_RECORD
 #            START is where its last unbroken run of segments begins. The records are those of its
-#            last segment, as pg_waldump prints them. Any other line is an error.
+#            last segment, as pg_waldump prints them. The line 'unsearched' means that the search for
+#            damage has run out of time. Any other line is an error.
 #
 # With positions as further arguments, it prints these lines instead, and needs no pg_waldump:
 #            oldest START SEGMENT_SIZE first|later
@@ -15,8 +17,8 @@
 #            'first' means that no record precedes the oldest segment. A checksum covers a segment
 #            up to the position. There is one for each timeline that has a file for that segment.
 
-dir=$1 bin=$2 first_timeline=$3 redo=$4
-shift 4
+dir=$1 bin=$2 first_timeline=$3 redo=$4 search_seconds=$5
+shift 5
 positions=$*
 
 fail() {
@@ -58,15 +60,17 @@ segment_at() { printf '%08X%08X' $(($1 >> 32)) $((($1 & 0xFFFFFFFF) / size)); }
 
 lsn() { printf '%X/%X' $(($1 >> 32)) $(($1 & 0xFFFFFFFF)); }
 
-# check_records reads the segments that a start would replay before the last one, as far as it gets
-# in two seconds. A start ignores all WAL after a damaged record. The filter -x keeps it quiet.
+# check_records reads the segments that a start would replay before the last one. A start ignores all
+# WAL after a damaged record. The filter -x keeps it quiet.
 check_records() {
+	[ "$search_seconds" != none ] || return 0
 	from=$((start > redo ? start : redo))
 	[ "$from" -lt $((next - size)) ] || return 0
 	first=$(printf %08X "$timeline")$(segment_at "$from")
-	said=$(timeout 2 "$waldump" -p "$dir/pg_wal" -s "$(lsn "$from")" -x 1 "$first" "$before_last" 2>&1 >/dev/null)
+	said=$(timeout "$search_seconds" "$waldump" -p "$dir/pg_wal" -s "$(lsn "$from")" -x 1 "$first" "$before_last" 2>&1 >/dev/null)
 	case $? in
-	0 | 124) ;;
+	0) ;;
+	124) echo unsearched ;;
 	*) echo "its WAL is damaged: ${said##*pg_waldump: }" ;;
 	esac
 }

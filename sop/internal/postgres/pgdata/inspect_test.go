@@ -112,7 +112,7 @@ func (s site) inspect(port string) (Dir, Inspection) {
 	}
 	d, err := Read(facts, l)
 	require.NoError(s.t, err)
-	trial := InspectionTrial(l, d)
+	trial := SearchTrial(l, d, Search{Time: WholeSearch})
 	out, _ := s.try(trial.Program, trial.Args...)
 	return d, ParseInspection(host.Tried{Said: out})
 }
@@ -168,6 +168,12 @@ dd if=/dev/zero of="4/pg_wal/$segment" bs=8192 seek=5 count=1 conv=notrunc`)
 	d, inspection := s.inspect("4")
 	_, err := d.ReadWAL(inspection)
 	require.ErrorContains(t, err, "its WAL is damaged")
+
+	// A search that runs out of time proves nothing.
+	hurried := SearchTrial(Location{DataDir: filepath.Join(s.dir, "4")}, d, Search{Time: "0.0001"})
+	said, err := s.try(hurried.Program, hurried.Args...)
+	require.NoError(t, err, said)
+	require.True(t, ParseInspection(host.Tried{Said: said}).IsUnsearched(), said)
 
 	// After a clean switchover, the old primary ends exactly at the fork.
 	s.sh("sed -i /apply_delay/d 2/postgresql.conf")
