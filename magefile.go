@@ -550,6 +550,8 @@ func Restore(
 	ctx context.Context,
 	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved
 	again *bool, // restore a snapshot that was restored here before
+	auth *bool, // turn authentication on, or with -auth=false off
+	snapshotUsers *bool, // take the users and roles from the snapshot, although a newer copy has them
 	plan *bool, // dry run: show what would change, and change nothing
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
@@ -566,7 +568,7 @@ func Restore(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
-	return cli.Mage(ctx, "restore", file, again, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
+	return cli.Mage(ctx, "restore", file, again, auth, snapshotUsers, plan, sudo, rehearse, fault, lab, inventoryOnly, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
 // StartMember starts stopped members with the data that they have; it needs no quorum.

@@ -53,7 +53,7 @@ func (p Program) runInLab(socket string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	env := append(childEnvironment(p.name()), envInside+"="+socket)
+	env := append(childEnvironment(p.name()), envInside+"="+socket, envCallerNet+"="+ownNetwork())
 	inner, err := lab.Exec(ctx, embedded.Admin, append([]string{exe}, p.Args[1:]...), env, "", os.Stdin, os.Stdout, os.Stderr)
 	if err != nil {
 		return 0, err
@@ -75,4 +75,16 @@ func (p Program) runInLab(socket string) (int, error) {
 
 func labGone(path, socket string, err error) error {
 	return fmt.Errorf("%w: inventory %s belongs to the lab at %s, which does not answer (%w): create a new lab with lab:up", view.ErrInfrastructure, path, socket, err)
+}
+
+// ownNetwork identifies the network namespace of this process. It is empty on a system without namespaces.
+func ownNetwork() string {
+	name, _ := os.Readlink("/proc/self/ns/net")
+	return name
+}
+
+// callerIsOutsideLab reports whether the caller's shell has another network than this process, which is in a lab.
+func callerIsOutsideLab() bool {
+	caller := os.Getenv(envCallerNet)
+	return caller != "" && caller != ownNetwork()
 }

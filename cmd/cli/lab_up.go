@@ -35,6 +35,9 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 		return exitf(output.ExitUsage, "-etcd= is for labs of kind embedded or loopback: a container lab has the etcd of its image")
 	}
 	want, err := p.wantedLab(ctx, c, patroni != nil)
+	if err == nil && want.twin != nil {
+		err = want.twin.CheckLab(kind)
+	}
 	if err != nil {
 		return exit(output.ExitUsage, err)
 	}

@@ -30,9 +30,10 @@ const (
 	envKey       = "ETCDCTL_KEY"
 	envEtcd      = "ETCDRILL_ETCD"
 	envDocker    = "DOCKER_HOST"
-	envInside    = "ETCDRILL_INSIDE"   // control socket of the lab that this process runs in
-	envCalled    = "ETCDRILL_CALLED"   // how the user called the process outside that lab
-	envMagefile  = "ETCDRILL_MAGEFILE" // how the user calls any target of a magefile that has called Register
+	envInside    = "ETCDRILL_INSIDE"     // control socket of the lab that this process runs in
+	envCalled    = "ETCDRILL_CALLED"     // how the user called the process outside that lab
+	envMagefile  = "ETCDRILL_MAGEFILE"   // how the user calls any target of a magefile that has called Register
+	envCallerNet = "ETCDRILL_CALLER_NET" // network namespace of the process that has entered the lab for this one
 )
 
 // A Program is one run of etcdrill: its command line and its standard streams.

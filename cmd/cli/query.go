@@ -80,8 +80,10 @@ func (s *session) printClientEnv(v view.View) error {
 	if login.Note != "" {
 		notes = append(notes, login.Note)
 	}
-	if s.lab != nil {
-		notes = append(notes, "these endpoints reach the lab only from inside it, as in lab:shell. Outside they are the real cluster's addresses: unset ETCDCTL_ENDPOINTS")
+	if s.lab != nil && callerIsOutsideLab() {
+		// There, the lab's addresses are production's. Without any endpoint, etcdctl would use an earlier one, or localhost.
+		env.Endpoints = []string{"unix:///nonexistent/run-etcdctl-in-lab-shell"}
+		notes = append(notes, "this shell cannot reach the lab, so etcdctl gets an endpoint that leads nowhere; run etcdctl in lab:shell")
 	}
 	for _, n := range notes {
 		fmt.Fprintln(s.Stderr, "warning: "+n)

@@ -21,6 +21,9 @@ func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
 	case "apply":
 		title = "This will remove these differences"
 		hint = "correct the inventory"
+	case "enableAuth", "createCluster", "restore":
+		title = "This needs your consent"
+		hint = "check that your inventory is the newest, and that all PostgreSQL instances are back"
 	case "reloadConfig":
 		title = "This will move data or change ports"
 		hint = "put the members' values in the inventory, or add -only=etcd.conf to apply the settings alone"

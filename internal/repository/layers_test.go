@@ -13,7 +13,7 @@ import (
 // groups lists the folders of the layers, in the root or under internal. The packages in one may import those in the folders after it.
 var groups = map[string][]string{
 	"sop": {
-		"fake", "output", "status", "engine", "target", "procedure", "observe", "step", "state", "health",
+		"fake", "output", "status", "engine", "target", "procedure", "observe", "step", "logins", "state", "health",
 		"recovery", "guard", "plan", "view", "postgres", "advice", "etcd", "system", "text", "memo",
 	},
 	"scenarios": {"runs", "suite", "execute", "scenario", "judge", "rig", "result", "moment"},
@@ -26,7 +26,7 @@ var layers = map[string]map[string][]string{
 	"sop": {
 		"view": nil, "fact": {"view"}, "show": {"view"}, "safeguard": {"fact", "show"}, "plan": {"safeguard"},
 		"guard": {"plan"}, "census": {"plan"}, "health": {"census", "guard"},
-		"recovery": {"guard"}, "step": {"health", "recovery"},
+		"recovery": {"guard"}, "logins": {"health"}, "step": {"logins", "recovery"},
 		"snapshotfile": {"view"}, "journal": {"plan"}, "backupdir": {"snapshotfile"},
 		"statedir": {"health", "journal", "backupdir"},
 		"observe":  {"statedir"}, "engine": {"procedure", "observe"}, "procedure": {"step", "journal", "snapshotfile"},

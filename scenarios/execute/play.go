@@ -139,6 +139,9 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	if err != nil {
 		return end(result.Infra, "%v", err)
 	}
+	if err := t.CheckMayHaveRealData(spec.labKind()); err != nil && sc.Start.Snapshot != "" {
+		return end(result.Infra, "%v", err)
+	}
 	if sc.Start.Snapshot != "" && t.Captured == nil {
 		remove, err := t.LoadSnapshot(ctx, sc.Start.Snapshot, spec.Out)
 		if err != nil {

@@ -49,7 +49,8 @@ func (po *planObserver) observeWithEvidence(ctx context.Context, forReal bool) (
 		if err == nil {
 			v = po.addRepairEvidence(ctx, po.observer.FindOwnRevisions(ctx, v))
 			po.portTest = po.testNewPorts(ctx, v)
-			v, err = addRemovalEvidence(ctx, po.observer, po.procedure, po.observer.SurveyCopies(ctx, v)), ctx.Err()
+			v = addStoredAuth(ctx, po.observer, po.procedure, po.observer.SurveyCopies(ctx, v))
+			v, err = addRemovalEvidence(ctx, po.observer, po.procedure, v), ctx.Err()
 		}
 	}()
 	v, err = po.observeForPlan(ctx, forReal)
@@ -65,6 +66,17 @@ func (po *planObserver) observeWithEvidence(ctx context.Context, forReal bool) (
 		return v, err
 	}
 	return po.observeForPlan(ctx, forReal)
+}
+
+// addStoredAuth reads who may connect, for a plan that makes a cluster or takes one down.
+func addStoredAuth(ctx context.Context, s *observe.Observer, p plan.Procedure, v view.View) view.View {
+	if traits := plan.TraitsOf(p); !traits.CreatesCluster && !traits.Restores && !traits.RemovesCluster {
+		return v
+	}
+	if pl, err := p.Plan(v); err != nil || !pl.NoCluster {
+		return v
+	}
+	return s.ReadStoredAuth(ctx, v)
 }
 
 // addRemovalEvidence adds the evidence that only a plan needs that takes a working member or a copy away.

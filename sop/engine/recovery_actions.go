@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -26,6 +27,11 @@ import (
 func recordSeed(s *observe.Observer, a plan.RecordSeed, v view.View) error {
 	seed := recovery.NewSeed(v, a.Snapshot)
 	seed.Token, seed.Stamp = a.Token, a.Stamp
+	auth, err := logins.WithPasswords(v, a.Auth)
+	if err != nil {
+		return err
+	}
+	seed.Auth = &auth
 	if a.Snapshot.SHA256 == "" {
 		seed.Empty = emptyCluster(v, a.Token)
 	}
@@ -200,17 +206,13 @@ func editScope(ctx context.Context, s *observe.Observer, v view.View, scope reco
 
 // addClientUser can be repeated: it leaves what already exists.
 func addClientUser(ctx context.Context, s *observe.Observer, a plan.AddClientUser, v view.View) error {
-	logins := plan.ClientLogins(v)
-	if a.WithPlannedLogins {
-		logins = plan.PlannedLogins(v)
-	}
-	logins = slices.DeleteFunc(logins, func(c plan.ClientCredentials) bool { return c.User != a.User })
-	if len(logins) == 0 {
+	clients := slices.DeleteFunc(plan.PlannedLogins(v), func(c plan.ClientCredentials) bool { return c.User != a.User })
+	if len(clients) == 0 {
 		return fmt.Errorf("no client logs in as %s any more", a.User)
 	}
 	// Readers come first: a later grant for the same keys replaces an earlier one, and Patroni's password counts.
-	slices.SortStableFunc(logins, func(a, b plan.ClientCredentials) int {
-		return int(permissionOf(a).PermType) - int(permissionOf(b).PermType)
+	slices.SortStableFunc(clients, func(a, b plan.ClientCredentials) int {
+		return int(logins.PermissionOf(a).PermType) - int(logins.PermissionOf(b).PermType)
 	})
 	voter, err := s.VoterFor(ctx, v, 0)
 	if err != nil {
@@ -221,13 +223,13 @@ func addClientUser(ctx context.Context, s *observe.Observer, a plan.AddClientUse
 	if failedToAdd(err) {
 		return rpctypes.Error(err)
 	}
-	for _, login := range logins {
-		grant := &pb.AuthRoleGrantPermissionRequest{Name: a.User, Perm: permissionOf(login)}
+	for _, login := range clients {
+		grant := &pb.AuthRoleGrantPermissionRequest{Name: a.User, Perm: logins.PermissionOf(login)}
 		if _, err := auth.RoleGrantPermission(ctx, grant); err != nil {
 			return rpctypes.Error(err)
 		}
 	}
-	password := logins[len(logins)-1].Password
+	password := clients[len(clients)-1].Password
 	_, err = auth.UserAdd(ctx, &pb.AuthUserAddRequest{
 		Name:     a.User,
 		Password: password,
@@ -243,15 +245,4 @@ func addClientUser(ctx context.Context, s *observe.Observer, a plan.AddClientUse
 // failedToAdd reports whether a role or a user may be missing after the request that adds it.
 func failedToAdd(err error) bool {
 	return err != nil && !plan.IsEtcdError(err, rpctypes.ErrRoleAlreadyExist, rpctypes.ErrUserAlreadyExist)
-}
-
-func permissionOf(c plan.ClientCredentials) *authpb.Permission {
-	if !c.Writes {
-		return &authpb.Permission{PermType: authpb.READ, Key: []byte(c.Prefix)}
-	}
-	return &authpb.Permission{
-		PermType: authpb.READWRITE,
-		Key:      []byte(c.Prefix),
-		RangeEnd: []byte(clientv3.GetPrefixRangeEnd(c.Prefix)),
-	}
 }

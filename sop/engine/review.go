@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -28,6 +29,15 @@ func (r *run) confirm() (err error) {
 	if r.result.Patch, err = r.plan.Patch(r.view); err != nil {
 		return err
 	}
+	if changes := r.plan.PasswordChanges(); len(changes) > 0 && !r.isReviewed() {
+		return &plan.Refusal{
+			Safeguard: safeguard.Consent,
+			Found:     "there is no terminal to ask about this change: " + strings.Join(changes, "; "),
+			Needed:    "a yes, or the hash of the reviewed plan",
+			Hint: advice.Say("an old inventory has old passwords, so check that yours is the newest. " +
+				"Then review the change with -plan -sudo, and add the -expect=HASH that it prints"),
+		}
+	}
 	if changes := r.plan.Question(); len(changes) > 0 && r.Ask != nil {
 		if err := r.Ask(changes); err != nil {
 			return err
@@ -44,6 +54,11 @@ func (r *run) confirm() (err error) {
 		}
 	}
 	return r.Agree(*r.plan.Consent)
+}
+
+// isReviewed reports whether the user has seen the plan, or can be asked about it.
+func (r *run) isReviewed() bool {
+	return r.Expect != "" || r.Ask != nil || (r.part != nil && r.part.isReviewed)
 }
 
 // checkConfirmed returns ErrPlanChanged if the plan loses something else than the user has confirmed.
@@ -73,7 +88,8 @@ func (r *run) checkStillDown(shown view.View) error {
 
 // checkAnswered returns ErrPlanChanged if the plan has other changes than the user was asked about.
 func (r *run) checkAnswered(answered []string) error {
-	if r.Ask == nil || slices.Equal(answered, r.plan.Question()) {
+	needsNoAnswer := r.Ask == nil && (r.isReviewed() || len(r.plan.PasswordChanges()) == 0)
+	if needsNoAnswer || slices.Equal(answered, r.plan.Question()) {
 		return nil
 	}
 	return fmt.Errorf("%w during the wait for the answer or for the lock", ErrPlanChanged)

@@ -271,6 +271,9 @@ func (r *run) observeUnderLock(ctx context.Context) error {
 		return r.observeUnderLock(ctx)
 	}
 	r.view = r.observer.FindOwnRevisions(ctx, r.view)
+	if r.view.Linear { // only a cluster with a quorum can have changed its users
+		r.view = addStoredAuth(ctx, r.observer, r.procedure, r.view)
+	}
 	return errors.Join(failed, ctx.Err())
 }
 

@@ -65,10 +65,11 @@ type Parts interface {
 
 // A partOf links the Runner of a part to the run of its Sequence.
 type partOf struct {
-	title     string   // of the Sequence
-	announced []string // the warnings that it has journaled
-	redact    func(text string) string
-	isCleanUp bool
+	title      string   // of the Sequence
+	announced  []string // the warnings that it has journaled
+	redact     func(text string) string
+	isCleanUp  bool
+	isReviewed bool // the Sequence was started with its hash
 }
 
 // omits reports whether a record of a part would repeat one of its Sequence. A built-in procedure keeps
@@ -262,6 +263,7 @@ func (p *partRunner) newRunner() *Runner {
 	r := *p.whole.Runner
 	r.Expect = ""
 	r.part = &partOf{title: p.whole.procedure.String(), announced: p.announced, redact: p.whole.sequence.Redact}
+	r.part.isReviewed = p.whole.Expect != ""
 	if r.Agree != nil {
 		r.Agree = p.agree
 	}

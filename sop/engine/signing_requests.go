@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -78,10 +76,8 @@ func writeSigningRequest(ctx context.Context, s *observe.Observer, v view.View, 
 	if err != nil {
 		return err
 	}
-	for _, path := range []string{dir.CertPath(request.Name), dir.CSRPath(request.Name)} {
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return err
-		}
+	if err := dir.MakeMemberDirs(); err != nil {
+		return err
 	}
 	return atomicfile.Write(dir.CSRPath(request.Name), text, 0o644)
 }

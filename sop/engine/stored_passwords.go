@@ -119,5 +119,5 @@ func (cc clientChecker) readStoredUsers(ctx context.Context, v view.View) (datad
 		return nil, err
 	}
 	saved, err := snapshotfile.DescribeSnapshot(file, sum, false)
-	return view.SnapshotUsers(saved), err
+	return view.SnapshotAuth(saved).Users, err
 }

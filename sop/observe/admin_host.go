@@ -67,6 +67,7 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 	}
 	a.Snapshot = state.NewestSnapshot(cmp.Or(s.LastObservation().ClusterID(), a.ClusterID), s.Now())
 	a.LastSeenCopy = state.ReadProgress(a.Snapshot)
+	a.LastSeenAuth = state.ReadLastSeenAuth(a.ClusterID)
 	if scope.ChosenSnapshot != "" {
 		if saved, err := snapshotfile.ReadRecord(scope.ChosenSnapshot); err == nil {
 			a.Snapshot = &saved

@@ -67,7 +67,7 @@ func (s *Observer) observeAuthMode(ctx context.Context, v, last view.View, scope
 	if v.Exists() && v.ClusterID() == last.ClusterID() {
 		was = last.ObservedAuth
 	}
-	enabled := view.AuthStatus{Enabled: true, Known: true, Users: was.Users}
+	enabled := view.AuthStatus{Enabled: true, Known: true}
 	switch {
 	case slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Denied != "" && inOwnGroup(v, l) }):
 		return enabled

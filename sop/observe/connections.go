@@ -29,6 +29,7 @@ type Connections struct {
 	members map[string]Etcd      // by endpoint
 	hosts   map[string]host.Host // by name
 	found   *Login               // with the password in the members' etcd.pass
+	wanted  *Login               // with the inventory's password, if that has replaced the configured one
 }
 
 // A Login is the user of the connections to members, and the Dialer that logs in as that user.
@@ -44,6 +45,9 @@ func (s *Connections) Login() Login {
 	defer s.lock.Unlock()
 	if s.found != nil && (s.found.IsFormer || s.config.Password == "") {
 		return *s.found
+	}
+	if s.wanted != nil {
+		return *s.wanted
 	}
 	return Login{User: s.config.User, Password: s.config.Password, Dial: s.config.Dial}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -93,7 +92,6 @@ func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Sc
 				asking, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 				l.Auth = s.readAuthState(asking, c)
 				if stop(); l.Auth != nil {
-					v.ObservedAuth.Users = slices.Sorted(maps.Keys(l.Auth.Users))
 					break
 				}
 			}

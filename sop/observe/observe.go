@@ -27,7 +27,6 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	if err := o.readAdminHost(ctx); err != nil {
 		return view.View{}, err
 	}
-	o.askForUsersInRebuild()
 	o.expectInstallations()
 
 	hosts := hostsToObserve(o.v, scope, o.last)
@@ -43,7 +42,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	}
 
 	o.deriveInstallations(ctx, asksMembers)
-	if asksMembers && (s.adoptPassword(ctx, &o.v, scope) || s.adoptFormerPassword(ctx, &o.v, scope)) {
+	if asksMembers && o.adoptOtherLogin(ctx) {
 		return s.Observe(ctx, scope)
 	}
 	o.readWhatTheAnswersName(ctx)
@@ -84,17 +83,9 @@ func (o *observation) readAdminHost(ctx context.Context) error {
 	return nil
 }
 
-// askForUsersInRebuild lists the users if a rebuild may enable authentication because the former cluster had it.
-// They are not listed otherwise: that request goes through the raft log, and a refused run must change nothing.
-func (o *observation) askForUsersInRebuild() {
-	if !o.run.CreatesCluster {
-		return
-	}
-	// This is remembered, because the step that enables authentication deletes the record and then waits for the list.
-	if (o.v.Admin.RecordedLostAuth != nil || o.last.ObservedAuth.Enabled) && !o.hadAuth.Swap(true) {
-		o.scope.KeepsMembers = false // the members' last answers have no list
-	}
-	o.scope.Auth = o.scope.Auth || o.hadAuth.Load()
+// adoptOtherLogin reports whether the observation has to be made again, with another password.
+func (o *observation) adoptOtherLogin(ctx context.Context) bool {
+	return o.adoptPassword(ctx, &o.v, o.scope) || o.adoptWantedPassword(o.v, o.scope) || o.adoptFormerPassword(ctx, &o.v, o.scope)
 }
 
 // expectInstallations decides where to look: where the last observation and the inventory put each member.

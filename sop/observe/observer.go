@@ -33,7 +33,6 @@ type caches struct {
 	passwordSearched bool   // the members' etcd.pass was read
 	passwordProblem  string // why that gave no password
 
-	hadAuth       atomic.Bool              // see askForUsersInRebuild
 	lastRun       atomic.Pointer[RunState] // see AsLastRun
 	survey        atomic.Pointer[view.CopySurvey]
 	plainSnapshot snapshotfile.PlainCopy

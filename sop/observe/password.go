@@ -23,7 +23,7 @@ import (
 // adoptPassword switches to the password in the members' etcd.pass once a password is
 // needed and none was given. It reports whether it did.
 func (s *Observer) adoptPassword(ctx context.Context, v *view.View, scope view.Scope) bool {
-	if !scope.Auth && !s.run.CreatesCluster && !v.ObservedAuth.Enabled {
+	if !scope.Auth && !s.run.CreatesCluster && !s.run.Restores && !v.ObservedAuth.Enabled {
 		return false
 	}
 	adopted := s.useMembersPassword(ctx, *v)
@@ -31,15 +31,6 @@ func (s *Observer) adoptPassword(ctx context.Context, v *view.View, scope view.S
 	defer s.mu.Unlock()
 	v.PasswordProblem = s.passwordProblem
 	return adopted
-}
-
-// FindPassword looks for root's password in the members' etcd.pass, if the Site has
-// DialAs and no Password. Observe does that by itself for a running cluster.
-func (s *Observer) FindPassword(ctx context.Context) {
-	var v view.View
-	if s.readInventory(ctx, &v, view.Scope{}) == nil {
-		s.useMembersPassword(ctx, v)
-	}
 }
 
 func (s *Observer) useMembersPassword(ctx context.Context, v view.View) bool {

@@ -15,38 +15,65 @@ func (s *Observer) mayChangePasswords(scope view.Scope) bool {
 	return scope.Auth && !s.run.CreatesCluster && !s.run.Restores
 }
 
-// adoptFormerPassword switches to the password in the members' etcd.pass if etcd rejects the inventory's, and
-// reports whether it did. A password from the environment is never replaced: it may be mistyped, or from an old shell.
+// adoptWantedPassword switches to the inventory's password for root if the environment has another, and reports
+// whether it did. The environment's may still be the former one.
+func (s *Observer) adoptWantedPassword(v view.View, scope view.Scope) bool {
+	wanted := v.Wanted.RootPassword
+	isOverridden := s.User == view.RootName && s.Password != "" && wanted != "" && wanted != s.Password
+	if !s.mayChangePasswords(scope) || s.DialAs == nil || !isOverridden {
+		return false
+	}
+	s.lock.Lock()
+	isNew := s.wanted == nil || s.wanted.Password != wanted
+	if isNew {
+		s.wanted = &Login{User: view.RootName, Password: wanted, Dial: s.DialAs(view.RootName, wanted)}
+	}
+	s.lock.Unlock()
+	if isNew {
+		s.DropFormerPassword()
+	}
+	return isNew
+}
+
+// adoptFormerPassword switches to the password in the environment, or else to that in the members' etcd.pass, if etcd
+// rejects the inventory's. It reports whether it did.
 func (s *Observer) adoptFormerPassword(ctx context.Context, v *view.View, scope view.Scope) bool {
-	isFromInventory := s.User == view.RootName && s.Password != "" && s.Password == v.Wanted.RootPassword
+	wanted := v.Wanted.RootPassword
 	isDenied := slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Denied != "" && inOwnGroup(*v, l) })
-	if !s.mayChangePasswords(scope) || s.DialAs == nil || !isFromInventory || !isDenied {
+	if !s.mayChangePasswords(scope) || s.DialAs == nil || s.User != view.RootName || wanted == "" || !isDenied {
 		return false
 	}
 	if s.Login().IsFormer { // a request with an unknown outcome may have changed the password since
-		if s.tryRootLogin(ctx, *v, s.Password) != nil {
+		if s.tryRootLogin(ctx, *v, wanted) != nil {
 			return false
 		}
 		s.DropFormerPassword()
 		return true
 	}
-	if !plan.IsEtcdError(s.tryRootLogin(ctx, *v, s.Password), rpctypes.ErrAuthFailed) {
+	if !plan.IsEtcdError(s.tryRootLogin(ctx, *v, wanted), rpctypes.ErrAuthFailed) {
 		return false
 	}
-	password, err := s.membersPassword(ctx, *v)
+	former, err := s.formerPassword(ctx, *v)
 	if err != nil {
-		v.PasswordProblem = "to change root's password, its present one is needed, but " + err.Error()
+		v.PasswordProblem = "to change root's password, its present one is needed in ETCDCTL_PASSWORD, because " + err.Error()
 		return false
 	}
-	if password == s.Password {
+	if former == wanted {
 		return false
 	}
-	s.logInAsRoot(password)
+	s.logInAsRoot(former)
 	s.InvalidateAdminState()
 	return true
 }
 
-// DropFormerPassword returns to the configured password, once root may have got it.
+func (s *Observer) formerPassword(ctx context.Context, v view.View) (string, error) {
+	if s.Password != v.Wanted.RootPassword && s.tryRootLogin(ctx, v, s.Password) == nil {
+		return s.Password, nil
+	}
+	return s.membersPassword(ctx, v)
+}
+
+// DropFormerPassword returns to the wanted password, once root may have got it.
 func (s *Observer) DropFormerPassword() {
 	s.lock.Lock()
 	if s.Password != "" {

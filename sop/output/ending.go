@@ -407,7 +407,9 @@ func (o Ending) needsOnlyRemedies() bool {
 // locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {
 	a := view.ReportedAuth(o.Result.View)
-	return plan.TraitsOf(o.Procedure).EnablesAuth && (a == nil || a.On)
+	enables := func(s plan.Step) bool { return s.ID == plan.StepEnableAuth }
+	mayBeOn := a == nil || a.On
+	return mayBeOn && step.HasJustEnabledAuth(o.Result.View) && slices.ContainsFunc(o.Result.Plan.Steps(), enables)
 }
 
 // observed reports whether the run got as far as observing the cluster.

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
+	"github.com/etcdrill/etcdrill/internal/secretdir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 )
 
@@ -99,14 +100,29 @@ func (d Dir) RequestLike(random io.Reader, name string, like *x509.Certificate) 
 	return path, nil
 }
 
+// MakeMemberDirs creates the directories for the members' keys, certificates and signing requests.
+func (d Dir) MakeMemberDirs() error {
+	if err := secretdir.Make(filepath.Join(string(d), "etcd"), 0o755); err != nil {
+		return err
+	}
+	return os.MkdirAll(filepath.Join(string(d), "csr"), 0o755)
+}
+
+// makeCADir returns a new directory in parent, which is to be renamed once it has the files of a CA.
+func makeCADir(parent string) (string, error) {
+	made, err := os.MkdirTemp(parent, ".ca-*")
+	if err != nil {
+		return "", err
+	}
+	return made, secretdir.Make(made, 0o700)
+}
+
 func (d Dir) request(random io.Reader, name string, like *x509.Certificate) (string, error) {
 	if err := checkName(name); err != nil {
 		return "", err
 	}
-	for _, dir := range []string{"etcd", "csr"} {
-		if err := os.MkdirAll(filepath.Join(string(d), dir), 0o755); err != nil {
-			return "", err
-		}
+	if err := d.MakeMemberDirs(); err != nil {
+		return "", err
 	}
 	keyPEM, missing, err := readFile(d.KeyPath(name))
 	if err != nil {
@@ -174,7 +190,7 @@ func (d Dir) save(ca *CA) error {
 	// Both files are created in a temporary directory, which is then renamed to ca. A rename
 	// can replace only an empty directory, so only one of two concurrent calls succeeds, and a
 	// crash leaves no partial CA.
-	made, err := os.MkdirTemp(string(d), ".ca-*")
+	made, err := makeCADir(string(d))
 	if err != nil {
 		return err
 	}
@@ -271,10 +287,8 @@ func (d Dir) savePair(name string, pair Pair) error {
 			return fmt.Errorf("%s: %w; an etcd_seq must not be reused: give the new member another, or move the old files away", d.CertPath(name), err)
 		}
 	}
-	for _, dir := range []string{"etcd", "csr"} {
-		if err := os.MkdirAll(filepath.Join(string(d), dir), 0o755); err != nil {
-			return err
-		}
+	if err := d.MakeMemberDirs(); err != nil {
+		return err
 	}
 	if len(pair.CSRPEM) > 0 {
 		if err := atomicfile.Write(d.CSRPath(name), pair.CSRPEM, 0o644); err != nil {

@@ -150,7 +150,7 @@ func TestPairs(t *testing.T) {
 	require.True(t, string(pair.CertPEM) == string(got.CertPEM) && string(pair.KeyPEM) == string(got.KeyPEM) && string(pair.CSRPEM) == string(got.CSRPEM))
 	require.Equal(t, fs.FileMode(0o600), mode(t, d.KeyPath("etcd-1")))
 	require.Equal(t, fs.FileMode(0o644), mode(t, d.CertPath("etcd-1")))
-	require.Equal(t, []string{"etcd-1.crt", "etcd-1.key"}, names(t, filepath.Join(string(d), "etcd")))
+	require.Equal(t, []string{".gitignore", "etcd-1.crt", "etcd-1.key"}, names(t, filepath.Join(string(d), "etcd")))
 	require.Equal(t, []string{"etcd-1.csr"}, names(t, filepath.Join(string(d), "csr")))
 
 	// A new pair for the same host replaces the old one. A pair for another host is rejected.

@@ -87,7 +87,7 @@ func (d Dir) SaveNext(ca *CA) error {
 }
 
 func (d Dir) saveBeside(dir string, keyPEM, certPEM []byte) error {
-	made, err := os.MkdirTemp(filepath.Dir(dir), ".ca-*")
+	made, err := makeCADir(filepath.Dir(dir))
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func TestRotation(t *testing.T) {
 	require.Equal(t, Rotation{}, r)
 	left, err := filepath.Glob(filepath.Join(string(d), "ca", ".*"))
 	require.NoError(t, err)
-	require.Empty(t, left)
+	require.Equal(t, []string{filepath.Join(string(d), "ca", ".gitignore")}, left)
 }
 
 // A rotation can be rolled back before the new CA signs, which restores the original ca.crt.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -17,14 +18,28 @@ type RecordSeed struct {
 	Snapshot     view.Saved // zero for a rebuild
 	// RaisesRaftIndex is set if clients may have tokens of the old cluster.
 	RaisesRaftIndex bool
+	Auth            SeedAuth
+}
+
+// A SeedAuth is who may connect to a new cluster. No password is part of it.
+type SeedAuth struct {
+	Stored datadir.Auth
+	// NewPasswords are the users of Stored that get the password which is in use when the seed is recorded.
+	NewPasswords []string
+	// ChangedPasswords are those of them that had another password in the former cluster.
+	ChangedPasswords []string
 }
 
 func (a RecordSeed) String() string { return "record the keys that the new cluster starts with" }
 
 // ByHand implements Act.
 func (a RecordSeed) ByHand(view.View) []string {
-	return []string{"# keep Patroni away from the new members until each scope has the key initialize, no key leader, " +
+	lines := []string{"# keep Patroni away from the new members until each scope has the key initialize, no key leader, " +
 		`and a key config with the primary's patroni.dynamic.json and "pause": true`}
+	if a.Auth.Stored.On {
+		lines = append(lines, "# keep all clients away until the users have their present passwords, and authentication is enabled")
+	}
+	return lines
 }
 
 // SendSeededSnapshot sends a copy of a snapshot that has the keys of a recorded seed.
@@ -35,7 +50,7 @@ type SendSeededSnapshot struct {
 }
 
 func (a SendSeededSnapshot) String() string {
-	return "send a snapshot in which Patroni is paused to " + a.Snapshot.Path + " on " + a.Host
+	return "send a snapshot with the recorded keys and users to " + a.Snapshot.Path + " on " + a.Host
 }
 
 // ByHand implements Act. No tool of etcd edits a snapshot.
@@ -103,12 +118,8 @@ func (a ResumePatroni) ByHand(view.View) []string {
 }
 
 // AddClientUser creates the user that some clients log in as, and a role of the same name with access
-// to their keys. The password is taken from their files, and is not part of the action.
-type AddClientUser struct {
-	User string
-	// WithPlannedLogins also counts the clients that get this user later: see PlannedLogin.
-	WithPlannedLogins bool
-}
+// to their keys. The password is that of their PlannedLogin, and is not part of the action.
+type AddClientUser struct{ User string }
 
 func (a AddClientUser) String() string { return "add user " + a.User + " with its role" }
 

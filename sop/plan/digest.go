@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -109,7 +110,9 @@ var restoreCounters = []string{"Newest", "Where", "Skipped", "Own", "Code"}
 func countsForDigest(owner reflect.Type, f reflect.StructField) bool {
 	isCounter := owner == reflect.TypeFor[view.Restoring]() && slices.Contains(restoreCounters, f.Name)
 	isTime := f.Type == reflect.TypeFor[time.Time]()
-	return !isCounter && !isTime && !slices.Contains(generatedFields, f.Name)
+	// Only root can read the users of the former cluster.
+	isOfUsers := (owner == reflect.TypeFor[datadir.Auth]() && f.Name != "On") || f.Name == "NewPasswords"
+	return !isCounter && !isTime && !isOfUsers && !slices.Contains(generatedFields, f.Name)
 }
 
 // writeValue writes a value with all its fields, so that a new field of an action counts by itself.

@@ -47,6 +47,8 @@ var notInDigest = []string{
 	"Restoring.Token", "Claim.Token", "Release.Token",
 	// what follows the revision of a cluster that still serves
 	"Restoring.Newest", "Restoring.Where", "Restoring.Skipped", "Restoring.Own", "Restoring.Code",
+	// what a review without root cannot read
+	"Auth.Revision", "Auth.Users", "Auth.Roles", "SeedAuth.NewPasswords",
 }
 
 func digestOf(a plan.Act) string {

@@ -50,6 +50,7 @@ type Plan struct {
 
 	summarized  []advice.Note // see SummarizeRoutine
 	question    []string      // see AskBefore
+	passwords   []string      // see AgreeToPasswords
 	clearance   Clearance
 	keepsQuorum bool // see ForbidOutage
 
@@ -163,8 +164,8 @@ func ForbidOutage(p *Plan) { p.keepsQuorum = true }
 // ForbidsOutage reports whether ForbidOutage was called.
 func (p Plan) ForbidsOutage() bool { return p.keepsQuorum }
 
-// Question returns the changes that AskBefore has set.
-func (p Plan) Question() []string { return p.question }
+// Question returns the changes that AskBefore has set, and the PasswordChanges.
+func (p Plan) Question() []string { return slices.Concat(p.question, p.PasswordChanges()) }
 
 // PendingSteps returns the steps of a plan whose postcondition does not hold in v.
 func (p Plan) PendingSteps(v view.View) []Step {

@@ -58,7 +58,8 @@ func TestCreateWithAuth(t *testing.T) {
 		g.Refusal(g.Operator(), p, "root-password")
 		g.MustAs(g.AsRoot(), p)
 		require.True(t, g.Etcd().Auth)
-		require.Equal(t, &fake.User{Password: fake.Secret, Roles: []string{"root"}}, g.Etcd().Users["root"])
+		require.True(t, g.Etcd().Users["root"].Accepts(fake.Secret))
+		require.Equal(t, []string{"root"}, g.Etcd().Users["root"].Roles)
 		logsIn(g, fake.Hosts[:3]...)
 		require.True(t, g.MustAs(g.AsRoot(), createWithAuth(g)).Plan.Empty())
 	})
@@ -145,10 +146,10 @@ func authDiagnoses(v view.View) (messages []string) {
 	return messages
 }
 
-func TestRebuildSaysThatAuthIsLost(t *testing.T) {
+func TestRebuildSaysThatAuthIsTurnedOff(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	const lost = "the replaced cluster had it on; these users are lost, with their roles: pg-meta, root"
+	const lost = "the replaced cluster had it on"
 	yes := true
 	for name, destroyFirst := range map[string]bool{"at once": false, "destroyed first": true} {
 		t.Run(name, func(t *testing.T) {
@@ -164,6 +165,7 @@ func TestRebuildSaysThatAuthIsLost(t *testing.T) {
 				p.NoAuth = true
 				op := g.AsRoot()
 				res := g.MustAs(op, p)
+				require.True(t, g.Etcd().Users["pg-meta"].Accepts("pg-secret"), "the users stay")
 				if !destroyFirst {
 					require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), lost)
 				}

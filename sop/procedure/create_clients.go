@@ -32,26 +32,25 @@ func (p CreateCluster) clientSafeguards(v view.View, data memberData) []plan.Saf
 		settings.Values{"advertise-client-urls": v.ClientURL(name)}))
 	var refusals plan.RefusalList
 	for _, c := range knownClients(v) {
-		why, hint := "", "correct the client's file, or the inventory's settings for etcd"
-		if before.whyRejected(c) == "" {
-			why = after.whyRejected(c)
-		}
-		if why == "" && p.Auth {
-			why = whyLoginFails(v, c, data.isSeeded)
-			hint = "give the client a user of its own and a password, or use -auth=false"
-		}
-		if why != "" {
-			refusals = append(refusals, &plan.Refusal{
-				Host:   c.host,
-				Found:  "the new cluster would reject the client with " + c.Path + ": " + why,
-				Needed: "a cluster that accepts its clients",
-				Hint:   advice.Say(hint),
-			})
+		if why := after.whyRejected(c); why != "" && before.whyRejected(c) == "" {
+			const hint = "correct the client's file, or the inventory's settings for etcd"
+			refusals = append(refusals, refuseRejectedClient(c.host, c.Path, why, hint))
 		}
 	}
-	return []plan.Safeguard{plan.Waivable(plan.Check(safeguard.ClientsAccepted, func(view.View) error {
-		return refusals.OrElse(nil)
-	}))}
+	return []plan.Safeguard{clientsAreAccepted(refusals)}
+}
+
+func clientsAreAccepted(refusals plan.RefusalList) plan.Safeguard {
+	return plan.Waivable(plan.Check(safeguard.ClientsAccepted, func(view.View) error { return refusals.OrElse(nil) }))
+}
+
+func refuseRejectedClient(host, file, why, hint string) *plan.Refusal {
+	return &plan.Refusal{
+		Host:   host,
+		Found:  "the new cluster would reject the client with " + file + ": " + why,
+		Needed: "a cluster that accepts its clients",
+		Hint:   advice.Say(hint),
+	}
 }
 
 // A knownClient is a Patroni or a vip-manager of this cluster whose files could be read.
@@ -104,23 +103,6 @@ func (a admission) whyRejected(c knownClient) string {
 		return "it needs enable-v2"
 	case c.request.API == probe.Gateway && a.values["enable-grpc-gateway"] == "false":
 		return "it needs enable-grpc-gateway"
-	}
-	return ""
-}
-
-// whyLoginFails returns "" if a client can log in to the new cluster, or needs no login.
-func whyLoginFails(v view.View, c knownClient, getsUsers bool) string {
-	for _, login := range plan.ClientLoginsOn(v, v.HostOrZero(c.host)) {
-		switch {
-		case login.Path != c.Path, plan.CheckLoginReadable(v, login) != nil:
-		case mayLogInAsRoot(v, login), getsUsers && hasOwnUser(login):
-		case !login.IsComplete():
-			return "authentication is on, and it has no user and password"
-		case login.User == view.RootName:
-			return "it logs in as root, with another password than root gets"
-		default:
-			return "it logs in as " + login.User + ", and that user would not be created"
-		}
 	}
 	return ""
 }

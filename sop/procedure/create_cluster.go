@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -23,7 +24,7 @@ import (
 // having etcd, because it could come back. An existing etcd is replaced only if etcd_clean
 // allows it, etcd_safeguard does not forbid it, and the user confirms.
 //
-// The new members get the settings and the TLS files of the former ones, and authentication stays on.
+// The new members get the settings and the TLS files of the former ones. Package logins decides who may connect.
 //
 // If Patroni uses these hosts, it comes back paused and is resumed, as after a Restore.
 type CreateCluster struct {
@@ -44,13 +45,7 @@ type CreateCluster struct {
 
 // String implements Procedure.
 func (p CreateCluster) String() string {
-	s := "createCluster" + overrideFlags(p.Clean, p.Safeguard)
-	if p.Auth {
-		s += " -auth"
-	} else if p.NoAuth {
-		s += " -auth=false"
-	}
-	return s
+	return "createCluster" + overrideFlags(p.Clean, p.Safeguard) + formatAuthFlag(authFlag(p.Auth, p.NoAuth))
 }
 
 // Traits implements plan.HasTraits.
@@ -64,7 +59,7 @@ func (p CreateCluster) Traits() plan.ProcedureTraits {
 	}
 }
 
-// Asks implements ScopeWidener.
+// Asks implements ScopeWidener. On a cluster that exists, -auth is enableAuth.
 func (p CreateCluster) Asks(s *view.Scope) { s.Auth = s.Auth || p.Auth }
 
 func overrideFlags(clean, protected *bool) string {
@@ -90,7 +85,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	case onlyPostgres:
 		return p.remainingPostgres(v), nil
 	}
-	if token != p.Token && mustBeginAgain(v, token) {
+	if token != p.Token && p.mustBeginAgain(v, token) {
 		work, token = rebuildCluster, p.Token
 	}
 	pl := plan.Plan{
@@ -105,9 +100,8 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		pl.Finishes = resumed
 	}
 	rebuild, command := work == rebuildCluster, p.String()
-	unrecorded := p.unrecordedAuth(v)
-	addStages(&pl, step.RecordAuth(unrecorded)...)
-	p.Auth = p.Auth || unrecorded != nil || p.inheritsAuth(v, rebuild)
+	request := p.loginRequest(v, token, rebuild)
+	access := logins.Decide(v, request)
 	if rebuild {
 		var err error
 		if v, err = p.tearDown(&pl, v, command); err != nil {
@@ -116,19 +110,17 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	} else if isLostCluster(v) {
 		addStages(&pl, step.RecordAuth(step.AuthToBeLost(v))...)
 	}
-	data, canPause := emptyData(v, token), p.canPause(v, rebuild)
-	getsUsers := data.isSeeded || unrecorded != nil
+	addLogins(&pl, v, access, request.ReplacesCluster)
+	data, canPause := emptyData(v, token, access, request.ReplacesCluster), p.canPause(v, rebuild)
 	pl.Needs = slices.Concat(pl.Needs,
 		step.NewClusterSafeguards(v, token),
 		founderSafeguards(v, token, rebuild),
-		p.authSafeguards(v, rebuild || unrecorded != nil),
 		p.clientSafeguards(v, data),
 		seedSafeguards(v, data, canPause),
 	)
-	plan.Warn(&pl, v, p.authChangeWarnings(v, rebuild)...)
-	plan.Warn(&pl, v, p.authWarnings(v, getsUsers)...)
-	addStages(&pl, p.buildStages(v, data, canPause, getsUsers)...)
-	p.reconnectPostgres(&pl, v, data, getsUsers)
+	plan.Warn(&pl, v, p.authWarnings(v, access)...)
+	addStages(&pl, p.buildStages(v, data, canPause)...)
+	p.reconnectPostgres(&pl, v, data)
 	return step.UnlessDone(pl, v), nil
 }
 
@@ -231,7 +223,6 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View, command string) (vie
 		pl.Needs = append(pl.Needs, readable)
 	}
 	pl.Consent = plan.ConsentFor(v, "set aside", command)
-	pl.Consent.Show(plan.FormatNotes(v, p.authChangeWarnings(v, true)...)...)
 	pl.GiveUp = advice.Command{} // nothing is to be destroyed yet
 	addStages(pl, step.TearDown(v, p.Stamp)...)
 

@@ -1,35 +1,52 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// emptyData returns the data of a cluster without a snapshot. It is seeded only if Patroni needs that.
+// emptyData returns the data of a cluster without a snapshot. It is seeded only for Patroni or for etcd's users.
 // Otherwise the members make their own at their first start.
-func emptyData(v view.View, token string) memberData {
+func emptyData(v view.View, token string, access logins.Decision, replacesCluster bool) memberData {
 	created, _ := config.TokenTime(token)
-	d := memberData{record: view.Restoring{Token: token, Stamp: plan.Stamp(created), SHA256: "empty"}}
-	if v.SeedOf(token) == nil && len(recovery.Scopes(v, view.Saved{})) == 0 {
+	d := memberData{record: view.Restoring{Token: token, Stamp: plan.Stamp(created), SHA256: "empty"}, access: access}
+	seed, hasScopes := d.recordedSeed(v), len(recovery.Scopes(v, view.Saved{})) > 0
+	lacksEtcdutl := func(h string) bool { return version.Etcd(v.HostOrZero(h).Facts.Etcd.Version).Lacks(version.HasEtcdutl) }
+	if !access.IsOn() && slices.ContainsFunc(guard.ReachableHostNames(v), lacksEtcdutl) {
+		d.access.ChangesData = false // users that nobody is asked for are no reason to refuse etcd 3.4
+	}
+	if seed == nil && !hasScopes && !d.access.ChangesData {
 		return d
 	}
-	return d.withSeed(v, recovery.HasLogins(v))
+	mayHaveTokens := recovery.HasLogins(v) || (replacesCluster && access.IsOn())
+	d = d.withSeed(v, mayHaveTokens)
+	hasKeys := hasScopes
+	if seed != nil {
+		hasKeys = len(seed.Edits) > 0
+	}
+	if !hasKeys && !d.raisesRaftIndex {
+		d.record.Bump = 1 // it starts at the same revision as a cluster without a seed
+	}
+	return d
 }
 
 // mustBeginAgain reports whether the unfinished cluster with this token cannot be completed safely.
 // Another admin host may have seeded some of its members, or an earlier release has left them without
 // the HTTP gateway.
-func mustBeginAgain(v view.View, token string) bool {
-	d, hosts := emptyData(v, token), guard.ReachableHostNames(v)
+func (p CreateCluster) mustBeginAgain(v view.View, token string) bool {
+	d := emptyData(v, token, logins.Decide(v, p.loginRequest(v, token, false)), false)
+	hosts := guard.ReachableHostNames(v)
 	lacksGateway := func(h string) bool {
 		const setting = "enable-grpc-gateway"
 		values := view.InstallationOn(v, h).Next.Values
@@ -38,7 +55,8 @@ func mustBeginAgain(v view.View, token string) bool {
 	}
 	lacksData := func(h string) bool { return d.existsOn(v, h)(v) != nil }
 	servesWithoutSeed := v.Linear && view.NewestReport(v).Revision < view.Bump
-	return slices.ContainsFunc(hosts, lacksGateway) || d.lacksSeed(v) && slices.ContainsFunc(hosts, lacksData) && !servesWithoutSeed
+	isHalfSeeded := d.lacksSeed(v) && slices.ContainsFunc(hosts, lacksData) && !servesWithoutSeed
+	return isHalfSeeded || d.admitsOthers(v) || slices.ContainsFunc(hosts, lacksGateway)
 }
 
 // canPause is the safeguard that every Patroni can be paused before it reaches the new cluster.
@@ -48,8 +66,8 @@ func (p CreateCluster) canPause(v view.View, rebuild bool) plan.Safeguard {
 }
 
 // reconnectPostgres adds what the PostgreSQL clusters need once an empty cluster is running.
-func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberData, getsUsers bool) {
-	lockedOut := p.lockedOutHosts(v, getsUsers)
+func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberData) {
+	lockedOut := lockedOutPostgresHosts(v, d.access)
 	var resume []plan.Step
 	if d.isSeeded || d.lacksSeed(v) {
 		resume = step.ResumeScopes(v, view.ExpectedClusterID(v, d.record.Token), view.Saved{})
@@ -66,63 +84,11 @@ func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberDat
 // remainingPostgres returns the plan for a cluster that is complete. An earlier recovery may have left
 // scopes paused, or vip-managers that still watch the old cluster.
 func (p CreateCluster) remainingPostgres(v view.View) plan.Plan {
-	return finishRecovery{command: p.String(), lockedOut: p.lockedOutHosts(v, true)}.plan(v)
-}
-
-// lockedOutHosts returns the hosts with a client that cannot log in to the new cluster. getsUsers is
-// set if the users of the clients are created.
-func (p CreateCluster) lockedOutHosts(v view.View, getsUsers bool) (hosts []string) {
-	if !p.Auth {
-		return nil
-	}
+	finish := finishRecovery{command: p.String()}
 	for _, c := range plan.ClientLogins(v) {
-		_, isPostgres := v.Wanted.PostgresOn(c.Host)
-		if isPostgres && !mayLogInAsRoot(v, c) && !(getsUsers && hasOwnUser(c)) {
-			hosts = append(hosts, c.Host)
+		if _, isPostgres := v.Wanted.PostgresOn(c.Host); isPostgres && p.Auth && plan.LacksLogin(v, c) {
+			finish.lockedOut = textfmt.AppendNew(finish.lockedOut, c.Host)
 		}
 	}
-	return slices.Compact(hosts)
-}
-
-func hasOwnUser(c plan.ClientCredentials) bool {
-	return c.User != "" && c.User != view.RootName && c.Password != "" && c.Prefix != ""
-}
-
-// mayLogInAsRoot reports whether a client has root's password, or a file that could not be read.
-func mayLogInAsRoot(v view.View, c plan.ClientCredentials) bool {
-	return view.CheckReadableOn(v, c.Host, c.Path) != nil || c.User == view.RootName && c.Password == v.RootPassword()
-}
-
-// clientUsers returns the users that Patroni and vip-manager log in as, except root.
-func clientUsers(v view.View) (users []string) {
-	for _, c := range plan.ClientLogins(v) {
-		if hasOwnUser(c) && !slices.Contains(users, c.User) {
-			users = append(users, c.User)
-		}
-	}
-	return users
-}
-
-// addClientUsers returns the steps that create some of the clientUsers.
-func addClientUsers(users []string, needs []plan.Safeguard) (steps []plan.Step) {
-	for _, user := range users {
-		hasOwnRole := func(v view.View) error {
-			if auth := view.ReportedAuth(v); auth == nil || !slices.Contains(auth.Users[user], user) {
-				return fmt.Errorf("user %s does not have its role yet", user)
-			}
-			return nil
-		}
-		steps = append(steps, addClientUser(plan.AddClientUser{User: user}, hasOwnRole, needs))
-	}
-	return plan.ForClient("patroni", steps...)
-}
-
-func addClientUser(a plan.AddClientUser, done plan.Condition, needs []plan.Safeguard) plan.Step {
-	return plan.Step{
-		ID:    plan.StepAddClientUser,
-		Title: "add user " + a.User + ", with access to its keys",
-		Needs: needs,
-		Act:   a,
-		Until: done,
-	}
+	return finish.plan(v)
 }

@@ -65,7 +65,8 @@ func TestRebuildCreatesTheUsersOfTheClients(t *testing.T) {
 		p.Auth = true
 		g.MustAs(g.AsRoot(), p)
 		require.True(t, g.Etcd().Auth)
-		require.Equal(t, &fake.User{Password: "hush", Roles: []string{"shop"}}, g.Etcd().Users["shop"])
+		require.True(t, g.Etcd().Users["shop"].Accepts("hush"))
+		require.Equal(t, []string{"shop"}, g.Etcd().Users["shop"].Roles)
 		requireResumed(g)
 		requireVIPFollows(g, pg, fake.PgHosts[1])
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // buildStages returns the stages that turn blank hosts into a cluster that is ready for use.
-func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.Safeguard, getsUsers bool) []plan.Stage {
+func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.Safeguard) []plan.Stage {
 	id := view.ExpectedClusterID(v, data.record.Token)
 	// Fix the hosts at planning time. A host that is unreachable in a later observation must
 	// not count as done.
@@ -22,10 +22,9 @@ func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.S
 			issueFounderCerts(v),
 			prepareFounders(v, data.record.Token, formed),
 		},
-		seedForPatroni(v, data, canPause),
+		founderLogins(v, data),
+		seedStages(v, data, canPause),
 		[]plan.Stage{startFounders(v, data, id, formed)},
-		// Before the files are updated: until then, they show any admin host that the cluster is not complete.
-		p.authStages(v, formed, getsUsers),
 		[]plan.Stage{updateFounderFiles(v, data, formed)},
 	)
 	// Last on the members: until the ID is recorded, a rerun resumes this creation.
@@ -70,8 +69,15 @@ func prepareFounders(v view.View, token string, formed plan.Condition) plan.Stag
 	return stage("prepare the hosts", step.InParallel(steps)...)
 }
 
-// seedForPatroni makes the members' data before they start, if it needs a seed.
-func seedForPatroni(v view.View, data memberData, canPause plan.Safeguard) []plan.Stage {
+func founderLogins(v view.View, data memberData) []plan.Stage {
+	if !data.access.IsOn() || v.RootPassword() == "" {
+		return nil
+	}
+	return []plan.Stage{setUpLogins(v, guard.ReachableHostNames(v))}
+}
+
+// seedStages make the members' data before they start, if it needs a seed.
+func seedStages(v view.View, data memberData, canPause plan.Safeguard) []plan.Stage {
 	if !data.isSeeded {
 		return nil
 	}

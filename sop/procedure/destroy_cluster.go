@@ -31,7 +31,7 @@ func (p DestroyCluster) Traits() plan.ProcedureTraits {
 func (p DestroyCluster) Plan(v view.View) (plan.Plan, error) {
 	pl := step.TeardownPlan(v, guard.CredentialsValid())
 	if len(guard.HostsWithEtcd(v)) == 0 {
-		pl.Stages = []plan.Stage{step.ForgetCluster("delete the record of the cluster")}
+		pl.Stages = append(step.RecordAuth(step.AuthToBeLost(v)), step.ForgetCluster("delete the record of the cluster"))
 		return step.UnlessDone(pl, v), nil
 	}
 	if err := step.CheckMayReplace(v, p.Clean, p.Safeguard); err != nil {

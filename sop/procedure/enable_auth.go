@@ -73,9 +73,9 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	}
 	plan.Warn(&pl, v, slices.Concat(p.rollbackNote(v), step.PasswordWarnings(v, loginHosts),
 		logins.Warnings(), later.Warnings(), passwords.notes)...)
-	pl.Reached = []plan.Safeguard{passwordsWereRead()}
+	pl.Reached = []plan.Safeguard{passwordsWereRead(), RootPasswordApplies()}
+	plan.AgreeToPasswords(&pl, replacedPasswords(v))
 	pl = step.UnlessDone(pl, v)
-	plan.Warn(&pl, v, overriddenPasswordNote(v)...)
 	warnOfLoginUpkeep(&pl, v) // also with nothing to do: the run that did the work may have been killed
 	for _, file := range patronictlWithoutLogin(v) {
 		plan.WarnOfFollowUp(&pl, v, advice.NoteOn(file.Host, "patronictl on %s is locked out until %s has %s",
@@ -91,6 +91,8 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		guard.VotersKeepUp(),
 		guard.EveryVoterAnswers(),
 		rootPasswordGiven(),
+		RootPasswordApplies(),
+		passwordsAreUsable(),
 		versionsAllowMemberList(),
 	)
 	if v.WantedRootPassword() == pigstysRootPassword {
@@ -163,7 +165,7 @@ func watchPostgres(pg health.PostgresView) plan.Step {
 
 // postgresToWatch returns the dependent PostgreSQL clusters, unless authentication was enabled long ago.
 func postgresToWatch(v view.View) []health.PostgresView {
-	if authIsEnabled(v) == nil && v.Taken.Sub(v.Admin.Clients.Asked) >= step.RecheckWindow {
+	if authIsEnabled(v) == nil && !step.HasJustEnabledAuth(v) {
 		return nil
 	}
 	return dependentPostgres(v)
@@ -309,10 +311,11 @@ func clientLoginsAccepted(v view.View) error {
 		case !tried:
 			return fmt.Errorf("the login of user %s from %s on %s has not been tested", c.User, c.Path, c.Host)
 		case problem != "":
-			return fmt.Errorf("user %s cannot log in with the password in %s on %s: %s; "+
-				"correct the file or the password in etcd:%sor roll back:%s", c.User, c.Path, c.Host, problem,
-				plan.CommandLine(v, advice.EtcdctlAsRoot("user", "passwd", c.User)),
-				plan.CommandLine(v, advice.DisableAuth()))
+			remedy := "correct the file or the password in etcd:" + plan.CommandLine(v, advice.EtcdctlAsRoot("user", "passwd", c.User))
+			if step.HasJustEnabledAuth(v) {
+				remedy += "or roll back:" + plan.CommandLine(v, advice.DisableAuth())
+			}
+			return fmt.Errorf("user %s cannot log in with the password in %s on %s: %s; %s", c.User, c.Path, c.Host, problem, remedy)
 		}
 	}
 	return nil

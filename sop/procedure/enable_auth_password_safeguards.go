@@ -8,6 +8,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -24,7 +26,7 @@ func RootKeepsSecret(remedy advice.Text) plan.Safeguard {
 	return plan.Check(safeguard.RootPassword, func(v view.View) error {
 		hasOther := v.Admin.HasFormerPassword
 		if authIsEnabled(v) != nil {
-			hasOther = len(step.HostsWithOtherPassword(v, step.LoginHosts(v))) > 0
+			hasOther = len(guard.HostsWithOtherPassword(v, step.LoginHosts(v))) > 0
 		}
 		if !hasOther || v.WantedRootPassword() != pigstysRootPassword {
 			return nil
@@ -69,7 +71,8 @@ func obstacleToNewPassword(v view.View, a plan.Account, c plan.ClientCredentials
 		trial.User = a.NextTemporaryUser(v) // an override may have the user only
 	}
 	if _, err := trial.Write(v); err != nil {
-		return "etcdrill cannot replace it: " + err.Error(), "keep the user and the password only in that file, as plain keys"
+		return "etcdrill cannot replace it: " + err.Error(),
+			"keep the user and the password only in that file, as plain keys; after you have removed a variable, restart that client"
 	}
 	if runs := h.RunsClient(c.Client) || c.Client.MainPID(h.Facts) != 0; !isClient || !runs {
 		return "", ""
@@ -171,4 +174,42 @@ func otherFilesWithPassword(v view.View, h view.HostView, a plan.Account) (files
 
 func unknownClientsKeepLogin(user string) plan.Safeguard {
 	return refuseUnknownClients("make sure that none of those clients logs in as " + user)
+}
+
+// RootPasswordApplies refuses a run that cannot log in with the inventory's password, as in a Site without DialAs.
+func RootPasswordApplies() plan.Safeguard {
+	return plan.Check(safeguard.RootPassword, func(v view.View) error {
+		if wanted := v.Wanted.RootPassword; wanted == "" || v.Admin.User == "" || wanted == v.WantedRootPassword() {
+			return nil
+		}
+		return &plan.Refusal{
+			Found:  "the environment has another password for root than etcd_root_password",
+			Needed: "one password",
+			Hint:   advice.Say("correct the inventory, or unset ETCDCTL_USER and ETCDCTL_PASSWORD"),
+		}
+	})
+}
+
+// passwordsAreUsable refuses to give a user a password that cannot work.
+func passwordsAreUsable() plan.Safeguard {
+	return plan.Check(safeguard.PasswordUsable, func(v view.View) error {
+		if !v.HasWantedPassword(view.RootName) {
+			if r := logins.CheckPassword("root's password", v.WantedRootPassword()); r != nil {
+				return r
+			}
+		}
+		for _, c := range plan.ClientLogins(v) {
+			planned := plan.PlannedLogin(v, c)
+			if v.HasWantedPassword(planned.User) {
+				continue
+			}
+			if r := logins.CheckPassword(varname.ClientPassword+" of "+c.Host, plan.WantedPassword(v, c)); r != nil {
+				return r
+			}
+			if r := logins.CheckPassword("the password in "+c.Path+" on "+c.Host, planned.Password); r != nil && authIsEnabled(v) != nil {
+				return r
+			}
+		}
+		return nil
+	})
 }

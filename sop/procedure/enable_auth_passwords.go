@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -51,7 +51,7 @@ func hasOutdatedFile(v view.View, a plan.Account) bool {
 	if !v.HasWantedPassword(a.User) {
 		return false
 	}
-	if a.User == view.RootName && len(step.HostsWithOtherPassword(v, step.LoginHosts(v))) > 0 {
+	if a.User == view.RootName && len(guard.HostsWithOtherPassword(v, step.LoginHosts(v))) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(a.Clients, a.IsOutdated)
@@ -172,11 +172,19 @@ func unknownPasswordSteps(v view.View) (steps []plan.Step) {
 	return steps
 }
 
-// overriddenPasswordNote says why a new password in the inventory has no effect.
-func overriddenPasswordNote(v view.View) []advice.Note {
-	if v.Wanted.RootPassword == "" || v.Wanted.RootPassword == v.WantedRootPassword() {
-		return nil
+// replacedPasswords returns the users whose password in etcd a run would replace. It leaves out those whose change
+// an earlier run has begun, because that run had the consent.
+func replacedPasswords(v view.View) (users []string) {
+	for _, a := range plan.Accounts(v) {
+		isBegun := slices.ContainsFunc(a.TemporaryUsers(v), v.HasWantedPassword)
+		if a.DiffersInEtcd(v) && !isBegun {
+			users = append(users, a.User)
+		}
 	}
-	return advice.NewNotes(varname.RootPassword + " is not applied, because the environment has another password. " +
-		"To give root the inventory's, unset ETCDCTL_USER and ETCDCTL_PASSWORD, and run the same command again")
+	// While authentication is off, only etcd.pass shows which password root has.
+	isRootKept := authIsEnabled(v) == nil || hasUser(view.RootName)(v) != nil
+	if !isRootKept && len(guard.HostsWithOtherPassword(v, step.LoginHosts(v))) > 0 {
+		users = textfmt.AppendNew(users, view.RootName)
+	}
+	return users
 }

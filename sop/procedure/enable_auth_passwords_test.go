@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
@@ -42,6 +43,7 @@ func withRootPassword(g *fake.Rig, password string) *fake.Operator {
 	op := watchingClients(g)
 	op.Site.Password = password
 	op.AllowOtherLogins()
+	op.Runner.Ask = func([]string) error { return nil }
 	checkProcesses := op.On
 	op.On = func(r journal.Record) {
 		checkProcesses(r)
@@ -98,7 +100,7 @@ func TestEnableAuthChangesPasswords(t *testing.T) {
 		p, op := procedure.EnableAuth{}, withRootPassword(g, nextRoot)
 		pl, v, err := withRootPassword(g, nextRoot).Runner.ExplainFully(g.T.Context(), p)
 		require.NoError(t, err)
-		op.Runner.Expect = pl.Digest(v)
+		op.Runner.Expect, op.Runner.Ask = pl.Digest(v), nil
 		res := g.MustAs(op, p)
 
 		requirePasswords(g, nextRoot, nextClient)
@@ -167,16 +169,45 @@ func TestOutdatedPatronictlIsReportedAndRepaired(t *testing.T) {
 	})
 }
 
-func TestPasswordFromTheEnvironmentChangesNothing(t *testing.T) {
+func TestTheEnvironmentOnlyLogsIn(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "pg-test")
 		g.Ask("etcd_root_password: " + nextRoot)
-		_, err := withRootPassword(g, "mistyped").Do(procedure.EnableAuth{})
-		require.Error(t, err)
-		res := g.MustAs(withRootPassword(g, fake.Secret), procedure.EnableAuth{})
-		require.Contains(t, res.Plan.Text(res.View), "etcd_root_password is not applied")
-		require.Equal(t, fake.Secret, g.Etcd().Users["root"].Password)
+		for _, h := range fake.Hosts[:3] {
+			delete(g.World.Machines[h].Files, config.PassPath)
+		}
+		g.Refusal(withRootPassword(g, "mistyped"), procedure.EnableAuth{}, "auth")
+		g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "root-password") // it cannot log in with another password
+		g.MustAs(withRootPassword(g, fake.Secret), procedure.EnableAuth{})
+		requirePasswords(g, nextRoot, "hush")
+	})
+}
+
+func TestPasswordChangesOnlyWithConsent(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		withAuth(g, "pg-test")
+		askPasswords(g, nextClient)
+		script := withRootPassword(g, nextRoot)
+		script.Runner.Ask = nil
+		r := g.Refusal(script, procedure.EnableAuth{}, "consent")
+		require.Regexp(t, "user pg-test is replaced.*user root is replaced", r.Found)
+
+		declining := withRootPassword(g, nextRoot)
+		declining.Runner.Ask = func(changes []string) error { return &plan.Refusal{Safeguard: "consent", Found: changes[0]} }
+		g.Refusal(declining, procedure.EnableAuth{}, "consent")
+	})
+}
+
+func TestEnableAuthRefusesAPasswordThatCannotWork(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		withAuth(g, "pg-test")
+		g.Ask(`etcd_root_password: "next\n"`)
+		require.Contains(t, g.Refusal(withRootPassword(g, "next\n"), procedure.EnableAuth{}, "password-usable").Found, "line break")
+		askPasswords(g, strings.Repeat("x", 73))
+		require.Contains(t, g.Refusal(withRootPassword(g, nextRoot), procedure.EnableAuth{}, "password-usable").Found, "pg_etcd_password")
 	})
 }
 

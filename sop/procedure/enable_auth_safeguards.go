@@ -3,15 +3,13 @@ package procedure
 import (
 	"fmt"
 	"slices"
-	"strings"
-
-	"go.etcd.io/etcd/api/v3/authpb"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -39,7 +37,10 @@ func clientsCanGetCredentials() plan.Safeguard {
 				}
 			}
 			c = plan.PlannedLogin(v, c)
-			if !hasOwnUser(c) || sharesRole(view.ReportedAuth(v), c.User) {
+			if err := checkHasOneLogin(v, c); err != nil {
+				return err
+			}
+			if !hasOwnUser(c) || logins.SharesRole(view.ReportedAuth(v), c.User) {
 				if err := checkClientLogin(v, c); err != nil {
 					return err
 				}
@@ -60,6 +61,21 @@ func loginSafeguards(v view.View) []plan.Safeguard {
 	_, newest := view.ReleaseRange(v)
 	needs := []plan.Safeguard{clientsCanGetCredentials(), clientsCanLoadCredentials()}
 	return append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
+}
+
+// checkHasOneLogin refuses to turn authentication on while a variable may give Patroni another login than was checked.
+func checkHasOneLogin(v view.View, c plan.ClientCredentials) error {
+	facts := v.HostOrZero(c.Host).Facts
+	variable := c.Client.OtherLoginVariable(facts, c.User, c.Password)
+	if variable == "" || authIsEnabled(v) == nil || c.Client.Patroni(facts).HasOldLoginVariables(facts) { // see clients-told
+		return nil
+	}
+	return &plan.Refusal{
+		Host:   c.Host,
+		Found:  variable + " differs from the login in " + c.Path + ", and newer releases of Patroni let it override the file",
+		Needed: "one login for each client",
+		Hint:   advice.Say("remove the variable, and restart Patroni (on a primary, switch over first)"),
+	}
 }
 
 // checkLoginCanBeWritten refuses a client without a login, unless the run can give it one.
@@ -100,20 +116,6 @@ func whyLoginCannotBeLoaded(c plan.ClientCredentials) string {
 
 const addLoginByHand = "add a user and password to the file, and reload the client. They are harmless while " +
 	"authentication is off, except for Patroni before " + dcs.FirstToLogIn + ", which must be upgraded first"
-
-// sharesRole reports whether another user has the role that is named after a user. A permission for that
-// role would be given to both.
-func sharesRole(a *view.AuthState, user string) bool {
-	if a == nil {
-		return false
-	}
-	for other, roles := range a.Users {
-		if other != user && slices.Contains(roles, user) {
-			return true
-		}
-	}
-	return false
-}
 
 // checkOnePassword refuses a client if another one logs in as the same user with a different password.
 func checkOnePassword(v view.View, c plan.ClientCredentials, sameUser []plan.ClientCredentials) error {
@@ -257,41 +259,10 @@ func checkClientLogin(v view.View, c plan.ClientCredentials) error {
 		return lacks("it is unknown whether etcd has the user %s", c.User)
 	case a.Users[c.User] == nil:
 		return lacks("etcd has no user %s, which %s uses", c.User, c.Path)
-	case !userMayAccess(a, c.User, c.Prefix, c.Writes):
+	case !logins.MayAccess(a, c.User, c.Prefix, c.Writes):
 		return lacks("user %s, which %s uses, has no permission to %s %s", c.User, c.Path, wants, c.Prefix)
 	}
 	return nil
-}
-
-// userMayAccess reports whether a user may read the single key prefix or, with write, read and write all
-// keys with that prefix.
-func userMayAccess(a *view.AuthState, user, prefix string, write bool) bool {
-	var reads, writes bool
-	for _, role := range a.Users[user] {
-		if role == view.RootName {
-			return true
-		}
-		for _, p := range a.Roles[role] {
-			if !PermissionCovers(p, prefix, write) {
-				continue
-			}
-			reads = reads || p.PermType != authpb.WRITE
-			writes = writes || p.PermType != authpb.READ
-		}
-	}
-	return reads && (writes || !write)
-}
-
-// PermissionCovers reports whether a permission applies to a key or, with all, to every key with that
-// prefix. A permission that was granted without --prefix applies only to the exact key.
-func PermissionCovers(p *authpb.Permission, key string, all bool) bool {
-	from, to := string(p.Key), string(p.RangeEnd)
-	if to == "" {
-		return from == key && !all
-	}
-	endsInsidePrefix := all && strings.HasPrefix(to, key)
-	endsAfterKeys := to == "\x00" || (to > key && !endsInsidePrefix)
-	return from <= key && endsAfterKeys
 }
 
 // rootPasswordGiven requires that a password for root was given.
@@ -340,7 +311,7 @@ func versionsAllowMemberList() plan.Safeguard {
 // authenticated clients. With authentication disabled, etcd 3.6 and later report that with a
 // different message, and an older Patroni does not start (patroni#3573, patroni#3525). There
 // is one safeguard per host, so that each can be waived separately.
-func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Version, authEnabled bool) []plan.Safeguard {
+func patronisLogIn(v view.View, all []plan.ClientCredentials, with version.Version, authEnabled bool) []plan.Safeguard {
 	needsLogin := authEnabled && with.Has(version.ListsMembersAfterLogin)
 	if !needsLogin && !with.Has(version.RewordsAuthNotEnabled) {
 		return nil
@@ -349,14 +320,14 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 	if authEnabled && slices.ContainsFunc(v.Looks, listsOnlyToRoot) {
 		return nil // no Patroni can start, and so show its version, until etcd has another release
 	}
-	var all []plan.Safeguard
-	for _, c := range logins {
+	var needs []plan.Safeguard
+	for _, c := range all {
 		isPatroni := c.Path == v.HostOrZero(c.Host).PatroniClient().Path
 		mayHaveUser := c.User != "" || view.CheckReadableOn(v, c.Host, c.Path) != nil
 		if !isPatroni || !mayHaveUser {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.Safeguard{
+		needs = append(needs, plan.Waivable(plan.Safeguard{
 			Name: safeguard.PatroniVersion,
 			Show: show.OnHost("patroni --version"),
 			Holds: func(v view.View) error {
@@ -383,5 +354,5 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 			},
 		}))
 	}
-	return all
+	return needs
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
@@ -317,8 +318,8 @@ func TestCovers(t *testing.T) {
 		{"/q", "/r", false, false},
 	} {
 		p := &authpb.Permission{Key: []byte(c.key), RangeEnd: []byte(c.end)}
-		require.Equal(t, c.all, procedure.PermissionCovers(p, "/pg/pg-test/", true), "%q to %q", c.key, c.end)
-		require.Equal(t, c.one, procedure.PermissionCovers(p, "/pg/pg-test/", false), "%q to %q", c.key, c.end)
+		require.Equal(t, c.all, logins.PermissionCovers(p, "/pg/pg-test/", true), "%q to %q", c.key, c.end)
+		require.Equal(t, c.one, logins.PermissionCovers(p, "/pg/pg-test/", false), "%q to %q", c.key, c.end)
 	}
 }
 
@@ -338,7 +339,9 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 			op.Site.Password = "pg-secret"
 			return op
 		}
+		g.Refusal(asRoot(), procedure.EnableAuth{}, "consent") // etcd.pass has another password
 		op := asRoot()
+		op.Runner.Ask = func([]string) error { return nil }
 		_, err := op.Do(procedure.EnableAuth{})
 		require.NoError(t, err, op.Transcript())
 		require.NotContains(t, op.Transcript(), "pg-secret")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -31,21 +32,27 @@ func clientUserSteps(v view.View, needs []plan.Safeguard) (steps []plan.Step) {
 		if hasAccess(v) == nil {
 			continue
 		}
-		add := addClientUser(plan.AddClientUser{User: user, WithPlannedLogins: true}, hasAccess, needs)
-		add.Patience, add.WaitsForEtcd = plan.Electing, true
-		steps = append(steps, add)
+		steps = append(steps, plan.Step{
+			ID:           plan.StepAddClientUser,
+			Title:        "add user " + user + ", with access to its keys",
+			Needs:        needs,
+			Act:          plan.AddClientUser{User: user},
+			Until:        hasAccess,
+			Patience:     plan.Electing,
+			WaitsForEtcd: true,
+		})
 	}
 	return steps
 }
 
 // userServes holds when a user has access to the keys of some clients.
-func userServes(user string, logins []plan.ClientCredentials) plan.Condition {
+func userServes(user string, clients []plan.ClientCredentials) plan.Condition {
 	return func(v view.View) error {
 		if err := hasUser(user)(v); err != nil {
 			return err
 		}
-		for _, c := range logins {
-			if !userMayAccess(view.ReportedAuth(v), user, c.Prefix, c.Writes) {
+		for _, c := range clients {
+			if !logins.MayAccess(view.ReportedAuth(v), user, c.Prefix, c.Writes) {
 				return fmt.Errorf("user %s has no access to %s", user, c.Prefix)
 			}
 		}
@@ -57,9 +64,9 @@ func userServes(user string, logins []plan.ClientCredentials) plan.Condition {
 func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
 	plan.WarnOfFollowUp(pl, v, advice.NewNote(v.InstallerNeedsWithAuth()))
 	var users []string
-	for user, logins := range loginsByUser(v) {
+	for user, clients := range loginsByUser(v) {
 		isFromInventory := func(c plan.ClientCredentials) bool { return c.Password == plan.InventoryPassword(v, c.Host) }
-		if slices.ContainsFunc(logins, isFromInventory) && user == plan.PermanentUser(user) {
+		if slices.ContainsFunc(clients, isFromInventory) && user == plan.PermanentUser(user) {
 			users = append(users, user)
 		}
 	}
@@ -69,4 +76,8 @@ func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
 	slices.Sort(users)
 	plan.WarnOfFollowUp(pl, v, advice.Notef("Patroni and vip-manager log in as %s, and are locked out if their files "+
 		"lose that login: %s", strings.Join(users, ", "), v.HowToKeepLogins()))
+}
+
+func hasOwnUser(c plan.ClientCredentials) bool {
+	return c.User != "" && c.User != view.RootName && c.Password != "" && c.Prefix != ""
 }

@@ -75,7 +75,7 @@ func checkAuthAllowsUpgrade(v view.View) error {
 }
 
 // refuseRestoreWithoutEtcdutl is the refusal for a host that has such a release, and is to keep it.
-func refuseRestoreWithoutEtcdutl(name string, installed version.Version) error {
+func refuseRestoreWithoutEtcdutl(name string, installed version.Version) *plan.Refusal {
 	first := version.HasEtcdutl.Since()
 	return &plan.Refusal{
 		Host:   name,

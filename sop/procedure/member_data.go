@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -19,11 +20,12 @@ import (
 )
 
 // memberData makes the data of the members of a new cluster before they start. A restore makes it
-// from its snapshot. A rebuild under Patroni makes it from an empty one.
+// from its snapshot. A rebuild under Patroni, or with users, makes it from an empty one.
 type memberData struct {
 	file     string         // empty for a rebuild
 	snapshot view.Saved     // zero for a rebuild
-	record   view.Restoring // a rebuild sets only Token, Stamp and SHA256
+	record   view.Restoring // a rebuild sets only Token, Stamp, SHA256 and Bump
+	access   logins.Decision
 	// isSeeded is set if the data gets a view.Seed.
 	isSeeded bool
 	// raisesRaftIndex is set if that seed has a raft index, which only the admin host can write.
@@ -32,7 +34,7 @@ type memberData struct {
 
 // withSeed decides whether the data gets a seed. hasLogins is set if the old cluster may have issued tokens.
 func (d memberData) withSeed(v view.View, hasLogins bool) memberData {
-	if recorded := v.SeedOf(d.record.Token); recorded != nil {
+	if recorded := d.recordedSeed(v); recorded != nil {
 		d.isSeeded, d.raisesRaftIndex = true, recorded.RaftIndex != 0
 		return d
 	}
@@ -41,20 +43,52 @@ func (d memberData) withSeed(v view.View, hasLogins bool) memberData {
 	}
 	needsOwnEtcdutl := func(h string) bool { return !canRestoreOnAdmin(v, h) }
 	d.raisesRaftIndex = hasLogins && !slices.ContainsFunc(guard.ReachableHostNames(v), needsOwnEtcdutl)
-	d.isSeeded = d.raisesRaftIndex || len(recovery.Scopes(v, d.snapshot)) > 0
+	d.isSeeded = d.raisesRaftIndex || d.needsSeed(v)
 	return d
 }
 
-// lacksSeed reports whether some data was made without the seed that Patroni needs, or with one that
+func (d memberData) needsSeed(v view.View) bool {
+	return d.access.ChangesData || len(recovery.Scopes(v, d.snapshot)) > 0
+}
+
+// recordedSeed returns nil if no seed is recorded, or only one that admits others than was decided.
+func (d memberData) recordedSeed(v view.View) *view.Seed {
+	seed := v.SeedOf(d.record.Token)
+	if seed == nil || d.access.IsInEffect {
+		return seed
+	}
+	isOutdated := d.access.ChangesData
+	if seed.Auth != nil {
+		isOutdated = seed.Auth.On != d.access.IsOn()
+	}
+	if isOutdated {
+		return nil
+	}
+	return seed
+}
+
+// admitsOthers reports whether data that has not served yet is known to differ from the decision.
+func (d memberData) admitsOthers(v view.View) bool {
+	if d.access.IsInEffect || !d.existsOnSomeHost(v) {
+		return false
+	}
+	if v.SeedOf(d.record.Token) != nil {
+		return d.recordedSeed(v) == nil
+	}
+	id := view.ExpectedClusterID(v, d.record.Token)
+	differs := func(c view.StoredAuth) bool { return c.Cluster == id && c.Problem == "" && c.On != d.access.IsOn() }
+	return v.Survey != nil && slices.ContainsFunc(v.Survey.Auth, differs)
+}
+
+// lacksSeed reports whether some data was made without the seed that it needs, or with one that
 // this admin host does not have.
 func (d memberData) lacksSeed(v view.View) bool {
-	isRecorded := v.SeedOf(d.record.Token) != nil
-	return !isRecorded && d.existsOnSomeHost(v) && len(recovery.Scopes(v, d.snapshot)) > 0
+	return d.recordedSeed(v) == nil && d.existsOnSomeHost(v) && d.needsSeed(v)
 }
 
 // isYetToBeSeeded reports whether there are database hosts, and nothing has been decided for them.
 func (d memberData) isYetToBeSeeded(v view.View) bool {
-	return len(v.Wanted.Postgres) > 0 && v.SeedOf(d.record.Token) == nil && !d.existsOnSomeHost(v)
+	return len(v.Wanted.Postgres) > 0 && d.recordedSeed(v) == nil && !d.existsOnSomeHost(v)
 }
 
 func (d memberData) existsOnSomeHost(v view.View) bool {
@@ -114,16 +148,17 @@ func (d memberData) recordSeed(v view.View, canPause plan.Safeguard) plan.Step {
 			Stamp:           d.record.Stamp,
 			Snapshot:        d.snapshot,
 			RaisesRaftIndex: d.raisesRaftIndex,
+			Auth:            d.access.SeedAuth,
 		},
 		Until: func(v view.View) error {
-			if v.SeedOf(d.record.Token) == nil {
+			if d.recordedSeed(v) == nil {
 				return errors.New("the keys of the new cluster are not recorded yet")
 			}
 			return nil
 		},
 	}.Reading(fact.OtherHosts(slices.Concat(plan.PostgresHosts(v), guard.ReachableHostNames(v))...))
 	if len(recovery.Scopes(v, d.snapshot)) == 0 {
-		record.Title = "choose a raft index that makes the clients log in again"
+		record.Title = "record who may connect to the new cluster"
 	}
 	return plan.ForClient("patroni", record)[0]
 }

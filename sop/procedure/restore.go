@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
@@ -27,6 +28,8 @@ import (
 // that the old cluster can have reached and is marked as compacted, so that clients that
 // watch from an old revision have to read the keys again.
 //
+// Who may connect stays as it was before the disaster; see package logins.
+//
 // Patroni comes back paused. Each PostgreSQL cluster is resumed once the instance with the newest
 // data is its primary, and vip-manager is restarted. One that cannot be resumed makes the run fail.
 //
@@ -36,9 +39,10 @@ type Restore struct {
 	File     string     // absolute path
 	Snapshot view.Saved // result of the verification
 	Problem  string     // why the snapshot cannot be used; empty if it can
-	// Denied is why our user could not log in after the restore, which brings back the
-	// snapshot's users and passwords; empty if it could.
-	Denied string
+	// Auth turns authentication on or off; nil to keep it as it was.
+	Auth *bool
+	// SnapshotUsers takes the users and roles from the snapshot, although a newer copy has them.
+	SnapshotUsers bool
 	// Again repeats the restore of a snapshot that was already restored here.
 	Again bool
 	// Since is when this run began, or the interrupted run that it resumes.
@@ -53,7 +57,10 @@ func (p Restore) String() string {
 	if p.Again {
 		s += " -again"
 	}
-	return s
+	if p.SnapshotUsers {
+		s += " -snapshotUsers"
+	}
+	return s + formatAuthFlag(p.Auth)
 }
 
 // Traits implements plan.HasTraits.
@@ -88,7 +95,8 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if p.leftPostgresPaused(v, record) {
 		return finishRecovery{command: p.String()}.plan(v), nil
 	}
-	data := p.data(record).withSeed(v, p.Snapshot.Auth)
+	data := p.dataWithLogins(v, record)
+	data = data.withSeed(v, p.Snapshot.Auth || data.access.IsOn())
 	canPause := recovery.CanPause(p.Snapshot, true)
 	endpoints := p.clientUpdates(v, record)
 	forPostgres, forOthers := endpoints.SplitByPostgres()
@@ -103,7 +111,6 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 			p.prepareStages(v, data),
 			data.stages(v, canPause),
 			p.startStages(v, data),
-			p.userStages(v, record),
 			[]plan.Stage{stage("update the endpoint lists", judgedAsRecorded(forOthers, record)...)},
 		),
 	}
@@ -115,8 +122,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	p.announceStranded(&pl, v, record)
 	warnOfStoppedPatronis(&pl, asRecorded(v, record))
 	announcePause(&pl, asRecorded(v, record), data)
-	p.announceAuthOff(&pl, v, record)
-	p.announceLogins(&pl, v, record)
+	addLogins(&pl, v, data.access, true)
 	p.addPostgresSteps(&pl, v, record, forPostgres)
 	addStages(&pl, finishRestore(v, data))
 	return step.UnlessDone(pl, v), nil
@@ -132,6 +138,20 @@ func (p Restore) leftPostgresPaused(v view.View, record view.Restoring) bool {
 
 func (p Restore) data(note view.Restoring) memberData {
 	return memberData{file: p.File, snapshot: p.Snapshot, record: note}
+}
+
+func (p Restore) dataWithLogins(v view.View, record view.Restoring) memberData {
+	data := p.data(record)
+	data.access = logins.Decide(asRecorded(v, record), logins.Request{
+		Token:             record.Token,
+		Auth:              p.Auth,
+		ReplacesCluster:   true,
+		WasTornDown:       v.Admin.ClusterID == 0 && v.Admin.RecordedLostAuth != nil,
+		Snapshot:          p.Snapshot,
+		Record:            record,
+		UsersFromSnapshot: p.SnapshotUsers,
+	})
+	return data
 }
 
 // CheckSnapshot returns a Refusal if the file is not a valid snapshot.

@@ -184,7 +184,7 @@ func TestRestoreOntoOtherHostsSurvivesAKill(t *testing.T) {
 	})
 }
 
-func TestRestoreSaysThatItTurnsAuthenticationOff(t *testing.T) {
+func TestRestoreSaysThatAuthenticationStaysOn(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
@@ -196,6 +196,6 @@ func TestRestoreSaysThatItTurnsAuthenticationOff(t *testing.T) {
 		}
 		require.NotContains(t, shown(g.Operator()), "authentication")
 		enableAuthByHand(g)
-		require.Contains(t, shown(g.AsRoot()), "authentication is off in the snapshot")
+		require.Contains(t, shown(g.AsRoot()), "authentication is on in the new cluster")
 	})
 }

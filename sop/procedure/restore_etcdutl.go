@@ -87,7 +87,11 @@ func (d memberData) restorable(name string) plan.Safeguard {
 		}
 		installed := version.Etcd(h.Facts.Etcd.Version)
 		if installed.Lacks(version.HasEtcdutl) && step.HasEtcdVersion(name)(v) == nil {
-			return refuseRestoreWithoutEtcdutl(name, installed)
+			r := refuseRestoreWithoutEtcdutl(name, installed)
+			if d.file == "" && d.access.IsOn() {
+				r.Hint = advice.Say("use a newer etcd; or add -auth=false, and run %s afterwards", advice.Run(advice.TargetEnableAuth))
+			}
+			return r
 		}
 		if d.isMadeOnAdmin(v, name) {
 			return d.roomOnAdmin(v, name)

@@ -74,11 +74,15 @@ func (p Restore) repeats(v view.View, earlier view.Restoring) bool {
 	return isOver && view.RestoreLastActive(earlier).Before(p.Since.Truncate(time.Second))
 }
 
-// mustBeginAgain reports whether an unfinished restore has data in which Patroni is not paused, as an
-// earlier release made it. That data cannot be corrected on some members only.
+// mustBeginAgain reports whether an unfinished restore has data in which Patroni is not paused, or which
+// admits other clients than it should. That data cannot be corrected on some members only.
 func (p Restore) mustBeginAgain(v view.View, begun view.Restoring) bool {
 	isInUse := begun.Done || health.RestoredClusterServes(begun, v)
-	return !isInUse && begun.Token != p.Token && p.data(begun).lacksSeed(v)
+	if isInUse || begun.Token == p.Token {
+		return false
+	}
+	data := p.dataWithLogins(v, begun)
+	return data.lacksSeed(v) || data.admitsOthers(v)
 }
 
 // hasAllSurvivingData reports whether the snapshot contains all surviving data. That is so only if no

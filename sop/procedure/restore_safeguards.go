@@ -40,7 +40,6 @@ func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguar
 		noClusterServes(record),
 		p.oldMembersInInventory(record),
 		guard.CredentialsValid(),
-		p.canLogIn(),
 		guard.ClocksAgree(),
 		caForCreate(),
 		versionsMatch(p.Snapshot),
@@ -258,25 +257,6 @@ func enoughHosts() plan.Safeguard {
 			}
 		},
 	}
-}
-
-// canLogIn checks that etcdrill can log in to the new cluster. Otherwise it could not verify
-// that all members have started.
-func (p Restore) canLogIn() plan.Safeguard {
-	return plan.Check(safeguard.Auth, func(view.View) error {
-		if p.Denied == "" {
-			return nil
-		}
-		return &plan.Refusal{
-			Found:  p.Denied,
-			Needed: "the root credentials from the time of the snapshot",
-			Hint: advice.Say("set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory, "+
-				"to the password from the time of the snapshot; the clients' passwords also revert to "+
-				"that time. "+
-				"If the cluster is still running with a different password, change it first: %s",
-				advice.EtcdctlAsRoot("user", "passwd", "root")),
-		}
-	})
 }
 
 // versionsMatch checks that the etcd on the hosts has the snapshot's minor version.

@@ -92,7 +92,7 @@ func (p Restore) prepareStages(v view.View, d memberData) []plan.Stage {
 			step.ProvideSettingsFiles(v, h, plan.RestoredSettings(d.record, v, h), d.record.SettingsFrom,
 				restored),
 		)
-		if p.Snapshot.Auth && v.RootPassword() != "" && step.MembersKeepPassword(v) {
+		if d.access.IsOn() && v.RootPassword() != "" && (step.MembersKeepPassword(v) || outdatesPasswordFile(v, h, d)) {
 			files = append(files, step.SetUpLogin(v, h)...)
 		}
 	}
@@ -101,6 +101,11 @@ func (p Restore) prepareStages(v view.View, d memberData) []plan.Stage {
 		stage("issue certificates", createCA(v)...),
 		stage("prepare the hosts", files...),
 	}
+}
+
+// outdatesPasswordFile reports whether the restore replaces the password in a host's etcd.pass.
+func outdatesPasswordFile(v view.View, name string, d memberData) bool {
+	return slices.Contains(d.access.ChangedPasswords, view.RootName) && guard.PasswordPath(v, name) != ""
 }
 
 // startStages returns the stages that configure the members, now that each has its data, and start

@@ -298,19 +298,19 @@ func TestRestoreRefusals(t *testing.T) {
 		prepare   func(g *fake.Rig)
 		change    func(p *procedure.Restore)
 	}{
-		"no snapshot":           {"snapshot-sound", func(g *fake.Rig) { require.NoError(g.T, os.Remove(g.File())) }, nil},
-		"a living quorum":       {"living-quorum", func(g *fake.Rig) { g.World.Machines[fake.Hosts[0]].PowerOn(); atRest(g) }, nil},
-		"another that serves":   {"living-quorum", func(g *fake.Rig) { beginAnother(g, fake.Hosts[0]) }, nil},
-		"an unreachable host":   {"unreachable", func(g *fake.Rig) { g.World.Machines[fake.Hosts[2]].PowerOff() }, nil},
-		"no etcdutl":            {"etcdutl", func(g *fake.Rig) { delete(g.World.Machines[fake.Hosts[1]].Programs, fake.UtilityPath) }, nil},
-		"etcdutl of another":    {"etcdutl", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Programs[fake.UtilityPath] = "3.5.35" }, nil},
-		"another minor":         {"versions", nil, func(p *procedure.Restore) { p.Snapshot.Version = "3.6.16" }},
-		"more than the quota":   {"quota", nil, func(p *procedure.Restore) { p.Snapshot.Bytes = 20 << 30 }},
-		"no room":               {"disk", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Free = 100 << 20 }, nil},
-		"of another cluster":    {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID = 0xbad }},
-		"nothing known of it":   {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID, p.Snapshot.PeerURLs = 0, nil }},
-		"nobody consents":       {"consent", nil, nil},
-		"users that we are not": {"auth", nil, func(p *procedure.Restore) { p.Denied = "no user is given" }},
+		"no snapshot":                       {"snapshot-sound", func(g *fake.Rig) { require.NoError(g.T, os.Remove(g.File())) }, nil},
+		"a living quorum":                   {"living-quorum", func(g *fake.Rig) { g.World.Machines[fake.Hosts[0]].PowerOn(); atRest(g) }, nil},
+		"another that serves":               {"living-quorum", func(g *fake.Rig) { beginAnother(g, fake.Hosts[0]) }, nil},
+		"an unreachable host":               {"unreachable", func(g *fake.Rig) { g.World.Machines[fake.Hosts[2]].PowerOff() }, nil},
+		"no etcdutl":                        {"etcdutl", func(g *fake.Rig) { delete(g.World.Machines[fake.Hosts[1]].Programs, fake.UtilityPath) }, nil},
+		"etcdutl of another":                {"etcdutl", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Programs[fake.UtilityPath] = "3.5.35" }, nil},
+		"another minor":                     {"versions", nil, func(p *procedure.Restore) { p.Snapshot.Version = "3.6.16" }},
+		"more than the quota":               {"quota", nil, func(p *procedure.Restore) { p.Snapshot.Bytes = 20 << 30 }},
+		"no room":                           {"disk", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Free = 100 << 20 }, nil},
+		"of another cluster":                {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID = 0xbad }},
+		"nothing known of it":               {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID, p.Snapshot.PeerURLs = 0, nil }},
+		"nobody consents":                   {"consent", nil, nil},
+		"authentication without a password": {"root-password", nil, func(p *procedure.Restore) { p.Auth = new(true) }},
 		"an old etcdutl": {"etcdutl", func(g *fake.Rig) {
 			for _, h := range fake.Hosts[:3] {
 				g.World.Machines[h].Programs[fake.UtilityPath] = "3.5.9"

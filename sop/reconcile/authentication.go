@@ -65,17 +65,3 @@ func rootKeepsSecret() plan.Safeguard {
 	waiving := advice.Run(advice.TargetEnableAuth).WithWaivers("TEXT", safeguard.RootPassword)
 	return procedure.RootKeepsSecret(advice.Say("To make that change: %s", waiving))
 }
-
-// rootPasswordApplies refuses a password that the environment overrides.
-func rootPasswordApplies() plan.Safeguard {
-	return plan.Check(safeguard.RootPassword, func(v view.View) error {
-		if wanted := v.Wanted.RootPassword; wanted == "" || wanted == v.WantedRootPassword() {
-			return nil
-		}
-		return &plan.Refusal{
-			Found:  "the environment has another password for root than etcd_root_password",
-			Needed: "one password",
-			Hint:   advice.Say("correct the inventory, or unset ETCDCTL_USER and ETCDCTL_PASSWORD"),
-		}
-	})
-}

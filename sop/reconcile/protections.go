@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -21,7 +22,7 @@ import (
 func Protections() []plan.Safeguard {
 	return []plan.Safeguard{
 		step.InventorySettingsValid(), schemeStays(), noDowngrade(), protectiveSettingsStay(), quotaFits(),
-		passwordsAreKnown(), rootKeepsSecret(), rootPasswordApplies(),
+		passwordsAreKnown(), rootKeepsSecret(), procedure.RootPasswordApplies(),
 	}
 }
 

@@ -61,7 +61,7 @@ func (a *application) checkForecast(change reconcile.Change, s *Step) error {
 			return &named
 		}
 	}
-	risksRows := len(f.plan.Question()) > 0 && change.Kind != reconcile.Settings
+	risksRows := len(f.plan.Question()) > len(f.plan.PasswordChanges()) && change.Kind != reconcile.Settings
 	if f.plan.Consent == nil && !risksRows {
 		return nil
 	}

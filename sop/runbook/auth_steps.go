@@ -18,7 +18,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
+	"github.com/etcdrill/etcdrill/internal/secretdir"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -61,13 +63,16 @@ func (e *execution) password(file string) (string, error) {
 			return "", err
 		}
 		content = []byte(hex.EncodeToString(random) + "\n")
-		if err = os.MkdirAll(filepath.Dir(file), 0o700); err == nil {
+		if err = secretdir.Make(filepath.Dir(file), 0o700); err == nil {
 			err = atomicfile.Write(file, content, 0o600)
 		}
 	}
 	password := strings.TrimRight(string(content), "\r\n")
 	if err == nil && password == "" {
 		err = fmt.Errorf("%s is empty: put the password there, or delete it to get a random one", file)
+	}
+	if r := logins.CheckPassword("the password in "+file, password); err == nil && r != nil {
+		err = r
 	}
 	return password, err
 }

@@ -60,13 +60,20 @@ func (o *Output) Text() (string, error) {
 }
 
 // Arg stands for the output in an argument of a later Command, or in a value of a later Shell. It may be a part of
-// one. The output stays text, and neither plans nor the journal show it there.
+// one. The output stays text, and neither plans nor the journal show it there. The host's process list does, so
+// pass a secret with [Output.File].
 func (o *Output) Arg() string { return fmt.Sprintf("\x00output-%d\x00", o.number) }
 
-// placeholder matches the result of Arg. No command line can have one. quotedPlaceholder also matches it in a title.
+// File is like Arg, but stands for the path of a file with the output. Only root can read that file, and it is
+// deleted when the command ends.
+//
+//	r.Shell("login", host, `vault login - <"$1"`, token.File())
+func (o *Output) File() string { return fmt.Sprintf("\x00output-%d-file\x00", o.number) }
+
+// placeholder matches the results of Arg and File. No command line can have one. quotedPlaceholder also matches it in a title.
 var (
-	placeholder       = regexp.MustCompile("\x00output-([0-9]+)\x00")
-	quotedPlaceholder = regexp.MustCompile(`(\x00|\\x00)output-[0-9]+(\x00|\\x00)`)
+	placeholder       = regexp.MustCompile("\x00output-([0-9]+)(-file)?\x00")
+	quotedPlaceholder = regexp.MustCompile(`(\x00|\\x00)output-[0-9]+(?:-file)?(\x00|\\x00)`)
 )
 
 // A missingOutput is the error for the output of a command that has not succeeded.
@@ -135,7 +142,9 @@ func (q *requirement) afterOutputs(holds func(context.Context, State) error) fun
 // Outputs pass through files in memory that only root can read, so that no command line of ours has one.
 const outputFile = "/run/etcdrill-output"
 
-func inputFile(o *Output) string { return fmt.Sprintf("/run/etcdrill-input-%d", o.number) }
+const inputPrefix = "/run/etcdrill-input-"
+
+func inputFile(number int) string { return inputPrefix + strconv.Itoa(number) }
 
 // withOutputs returns a command's step so that it gets the outputs in its arguments, and keeps its own.
 func (e *execution) withOutputs(s *Step, planned plan.Step, tracker plan.Tracker) plan.Step {
@@ -159,14 +168,26 @@ func (e *execution) withOutputs(s *Step, planned plan.Step, tracker plan.Tracker
 
 // scriptFor returns the shell script that runs a command between its files.
 func (s *Step) scriptFor(args []string) string {
-	var lines, words []string
+	var lines, words, files []string
 	for _, o := range s.inputs() {
-		lines = append(lines, fmt.Sprintf("output%d=$(cat %s) && rm -f %[2]s", o.number, inputFile(o)))
+		read := fmt.Sprintf("output%d=$(cat %s)", o.number, inputFile(o.number))
+		if strings.Contains(s.details, o.File()) {
+			files = append(files, inputFile(o.number))
+			lines = append(lines, read)
+		} else {
+			lines = append(lines, read+" && rm -f "+inputFile(o.number))
+		}
+	}
+	if len(files) > 0 {
+		lines = slices.Insert(lines, 0, "trap 'rm -f "+strings.Join(files, " ")+"' EXIT")
 	}
 	for _, arg := range args {
 		words = append(words, wordWithOutputs(arg))
 	}
 	run := strings.Join(words, " ")
+	if s.output == nil && len(files) > 0 { // the shell has to outlive the command
+		return strings.Join(append(lines, "(exec "+run+")"), " && ")
+	}
 	if s.output == nil {
 		return strings.Join(append(lines, "exec "+run), " && ")
 	}
@@ -174,7 +195,7 @@ func (s *Step) scriptFor(args []string) string {
 	return strings.Join(lines, " && ") + " || { status=$?; rm -f " + outputFile + `; exit "$status"; }`
 }
 
-// wordWithOutputs quotes an argument, with a variable in the place of each output.
+// wordWithOutputs quotes an argument, with a variable or a path in the place of each output.
 func wordWithOutputs(arg string) string {
 	matches := placeholder.FindAllStringSubmatch(arg, -1)
 	var word strings.Builder
@@ -182,8 +203,13 @@ func wordWithOutputs(arg string) string {
 		if text != "" || len(matches) == 0 {
 			word.WriteString(shell.Join(text))
 		}
-		if i < len(matches) {
-			word.WriteString(`"${output` + matches[i][1] + `}"`)
+		if i == len(matches) {
+			break
+		}
+		if number, isFile := matches[i][1], matches[i][2] != ""; isFile {
+			word.WriteString(inputPrefix + number)
+		} else {
+			word.WriteString(`"${output` + number + `}"`)
 		}
 	}
 	return word.String()
@@ -195,7 +221,7 @@ func (e *execution) sendInputs(ctx context.Context, s *Step, v view.View) error 
 		if err != nil {
 			return err
 		}
-		file := host.WriteFile{Path: inputFile(o), Content: []byte(text), Owner: "root", Group: "root", Mode: 0o600, Secret: true}
+		file := host.WriteFile{Path: inputFile(o.number), Content: []byte(text), Owner: "root", Group: "root", Mode: 0o600, Secret: true}
 		if err := engine.ApplyOnHost(ctx, e.site, s.host, file, v); err != nil {
 			return err
 		}

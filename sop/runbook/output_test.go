@@ -200,6 +200,24 @@ func TestOutputStaysTextInAShell(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(dir, filepath.Base(inputFile)))
 }
 
+func TestOutputAsAFileIsInNoArgument(t *testing.T) {
+	var script string
+	onSite(t, func(s *site) {
+		pl, _ := s.dryRun(call{list: func(r *runbook.Runbook) {
+			token := r.Command("token", a, "token").SecretOutput()
+			r.Shell("login", a, `echo "$1"; cat "$1"; exit 7`, token.File())
+		}})
+		script = pl.Steps()[1].Act.(plan.On).Act.(host.Command).Args[2]
+	})
+	dir := t.TempDir()
+	file := filepath.Join(dir, filepath.Base(inputFile))
+	require.NoError(t, os.WriteFile(file, []byte("hunter2"), 0o600))
+	said, err := exec.Command("sh", "-c", strings.ReplaceAll(script, "/run/", dir+"/")).CombinedOutput()
+	require.ErrorContains(t, err, "exit status 7")
+	require.Equal(t, file+"\nhunter2", string(said))
+	require.NoFileExists(t, file)
+}
+
 // logsIn fails in a block with a message that has its secret, and revokes that in Finally.
 func (s *site) logsIn(secret string) call {
 	s.prints(secret)

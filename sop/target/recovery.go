@@ -39,7 +39,12 @@ func recoveryTargets() []Target {
 			"checksum, so it needs `-waive=snapshot-checksum`.",
 		Args: []Arg{{"FILE", "a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either " +
 			"may be compressed with gzip. DIR/ stands for the newest backup that snapshot DIR/ has saved"}},
-		Flags:    append(procedureFlags(boolean("again").about("restore a snapshot that was restored here before")), confirm()),
+		Flags: append(procedureFlags(
+			boolean("again").about("restore a snapshot that was restored here before"),
+			boolean("auth").about("turn authentication on, or with -auth=false off").
+				more("Without this flag, it stays as it was before the disaster"),
+			boolean("snapshotUsers").about("take the users and roles from the snapshot, although a newer copy has them"),
+		), confirm()),
 		Examples: []string{"etcdrill restore backup.db -plan", "etcdrill restore backup.db"},
 		See:      "tasks/backup-restore.md",
 		Build:    buildRestore,
@@ -111,6 +116,8 @@ func buildRestore(_ context.Context, b Builder) (plan.Procedure, error) {
 		return nil, err
 	}
 	p := procedure.Restore{File: b.arg(0), Again: b.Bool("again"), Token: token, Stamp: b.stamp()}
+	p.Auth = b.Override("auth")
+	p.SnapshotUsers = b.Bool("snapshotUsers")
 	p.Since = b.since(p)
 	return p, nil
 }

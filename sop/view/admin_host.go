@@ -24,6 +24,7 @@ type AdminView struct {
 	ClusterID uint64
 	// LastSeenCopy is how far the cluster was at the end of the last run.
 	LastSeenCopy      copies.Copy
+	LastSeenAuth      bool            // it had authentication on then
 	RecordedAddresses []AddressChange // see KnownAddressChanges
 	LostHosts         []LostHost
 	// OnlyPatroniEvidence names what shows that the cluster has only Patroni's keys; empty if nothing does.
@@ -68,7 +69,7 @@ type AdminView struct {
 	// Password is that of AdminView.User, used to check whether a client has the same one. It is
 	// never printed.
 	Password string
-	// HasFormerPassword is set if Password is from etcd.pass, because etcd rejects the one in the inventory.
+	// HasFormerPassword is set if Password is from the environment or etcd.pass, because etcd rejects the one in the inventory.
 	HasFormerPassword bool
 	// Connections are the local addresses of etcdrill's own connections to members, as
 	// "address:port".
@@ -203,7 +204,7 @@ type Saved struct {
 	Leaders map[string]string `json:"-"`
 
 	patroni map[string]string // see PatroniKeys
-	users   datadir.Users     // see SnapshotUsers
+	auth    datadir.Auth      // see SnapshotAuth
 }
 
 // Restoring is the record of a restore in progress. A rerun needs it, because the hosts

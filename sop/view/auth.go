@@ -1,6 +1,12 @@
 package view
 
-import "go.etcd.io/etcd/api/v3/authpb"
+import (
+	"go.etcd.io/etcd/api/v3/authpb"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
+)
 
 // RootName is etcd's name for the user and the role that have all permissions.
 const RootName = "root"
@@ -30,7 +36,6 @@ func ReportedAuth(v View) *AuthState {
 // AuthStatus says whether a cluster has authentication enabled.
 type AuthStatus struct {
 	Enabled, Known bool
-	Users          []string // sorted, as they were last listed
 }
 
 // AuthEnabled reports whether authentication is enabled. Without a quorum that may not be
@@ -42,9 +47,23 @@ func (v View) AuthEnabled() (on, known bool) {
 	return v.ObservedAuth.Enabled, v.ObservedAuth.Known
 }
 
-// A new cluster starts without authentication and without users. So that this does not
-// go unnoticed, the admin host records the users of a cluster that is taken down, until
-// authentication is enabled again.
+// A StoredAuth is who may connect, according to one database.
+type StoredAuth struct {
+	datadir.AuthCopy
+	Kind       copies.Kind // Directory, SetAside or Snapshot
+	Host, Path string
+	Cluster    uint64 // zero if it is unknown
+	Problem    string // why it could not be read
+	// MayBeIntact is set if that problem says nothing about the database, as after a timeout.
+	MayBeIntact bool
+}
+
+func (s StoredAuth) String() string {
+	return copies.Copy{Kind: s.Kind, Host: s.Host, Path: s.Path}.String()
+}
+
+// The data of a cluster that is taken down may be deleted. So the admin host records that it had
+// authentication, until a cluster with authentication has replaced it.
 
 // LostAuth is what is known of a cluster that had authentication enabled.
 type LostAuth struct {
@@ -72,4 +91,11 @@ func (v View) RootPassword() string {
 		return v.Admin.Password
 	}
 	return v.Wanted.RootPassword
+}
+
+// LacksRootRole reports whether etcd accepts the password of etcdrill's user, and denies it the administration.
+func (v View) LacksRootRole() bool {
+	l := v.FirstAuthRejection()
+	isOtherUser := v.Admin.User != "" && v.Admin.User != RootName
+	return l != nil && isOtherUser && textfmt.ContainsAny(l.Denied, connFailureTexts[failedDenied]...)
 }

@@ -218,6 +218,10 @@ type CopySurvey struct {
 	Writes      map[string]WritesCheck  // by host; see observe.Observer.CheckWrites
 	BrokenLinks []PeerLink              // see engine.probeLinks
 
+	// Auth is read only for a plan that replaces the cluster; see observe.Observer.ReadStoredAuth.
+	Auth        []StoredAuth
+	HasReadAuth bool
+
 	OldAddresses []OldAddressProbe
 	HBAFiles     map[string]map[string]host.File // by host and path; read only after a change of addresses
 }

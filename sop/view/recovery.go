@@ -19,6 +19,8 @@ type Seed struct {
 	RaftIndex uint64            `json:"raft_index,omitempty"`
 	Edits     []datadir.KeyEdit `json:"edits,omitempty"`
 	Pauses    []Pause           `json:"pauses,omitempty"` // as they are stored by the Edits
+	// Auth is who may connect. Releases before 11 left that to the snapshot, and recorded nil.
+	Auth *datadir.Auth `json:"auth,omitempty"`
 }
 
 // PauseKeys is the prefix of the keys that hold a Pause. The prefix of its scope follows.
@@ -179,12 +181,12 @@ func (v View) SeedOf(token string) *Seed {
 // PatroniKeys returns the keys of a snapshot that describe Patroni's scopes and instances.
 func PatroniKeys(s Saved) map[string]string { return s.patroni }
 
-// SnapshotUsers returns the users of etcd in a snapshot.
-func SnapshotUsers(s Saved) datadir.Users { return s.users }
+// SnapshotAuth returns the users and roles in a snapshot.
+func SnapshotAuth(s Saved) datadir.Auth { return s.auth }
 
-// WithSnapshotUsers returns s with the users that SnapshotUsers returns.
-func WithSnapshotUsers(s Saved, users datadir.Users) Saved {
-	s.users = users
+// WithSnapshotAuth returns s with the users and roles that SnapshotAuth returns.
+func WithSnapshotAuth(s Saved, auth datadir.Auth) Saved {
+	s.auth = auth
 	return s
 }
 

@@ -21,7 +21,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
-	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -81,12 +80,13 @@ func TestStatusNeedsRootsLogin(t *testing.T) {
 					_, err = labtest.Run(t, rg, snapshot, login)
 					refusal, isRefused := errors.AsType[*plan.Refusal](err)
 					require.True(t, isRefused, err)
-					require.Contains(t, refusal.Hint.String(), "etcd_root_password")
+					require.Regexp(t, "etcd_root_password|grant-role reader root", refusal.Hint.String())
 				}
 			}
 			row("Needs action: credentials-missing", func(*rig.Operator) {})
 			row("Needs action: credentials-rejected", labtest.AsUser(rg, "root", "wrong"))
 			row("Needs action: credentials-rejected", labtest.AsUser(rg, "reader", labtest.Password))
+			row("user grant-role reader root", labtest.AsUser(rg, "reader", labtest.Password))
 			row("\nNothing ", labtest.AsUser(rg, "root", labtest.Password))
 		})
 	}
@@ -109,53 +109,62 @@ func TestAuthWorks(t *testing.T) {
 	require.False(t, res.View.Exists())
 }
 
-// A snapshot contains its users. A restore requires the snapshot's root credentials and checks
-// them before it changes anything. They work as soon as the restored cluster serves requests.
-func TestRestoreWithUsers(t *testing.T) {
+// A recovery keeps the users that the members had last, also if the snapshot has older ones.
+func TestRecoveriesKeepTheUsers(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	rig, g := labtest.WithUsers(t, "restored-users")
-	root := labtest.AsUser(rig, "root", labtest.Password)
+	rg, g := labtest.WithUsers(t, "restored-users")
+	as := func(user, password string) labtest.Option {
+		return func(o *rig.Operator) {
+			labtest.AsUser(rg, user, password)(o)
+			o.Site.Password = password
+		}
+	}
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()}, root)
-	for _, h := range []string{h10, h11, h12} {
-		labtest.Crash(t, rig, h)
-	}
-	denied := func(user, password string) procedure.Restore {
-		p := labtest.Restore(t, file)
-		if err := snapshotfile.SnapshotAdmits(file, user, password); err != nil {
-			p.Denied = err.Error()
+	labtest.MustRun(t, rg, procedure.Snapshot{File: file, Since: time.Now()}, as("root", labtest.Password))
+	const present = "changed-after-the-snapshot"
+	g.Login = [2]string{"root", labtest.Password}
+	g.Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
+		for _, user := range []string{"reader", "root"} {
+			_, err := c.UserChangePassword(ctx, user, present)
+			require.NoError(t, err)
 		}
-		return p
+	})
+	crashAll := func() {
+		for _, h := range []string{h10, h11, h12} {
+			labtest.Crash(t, rg, h)
+		}
 	}
-	for why, p := range map[string]procedure.Restore{
-		"no user is given":                   denied("", ""),
-		"it has no user mallory":             denied("mallory", labtest.Password),
-		"root has a different password":      denied("root", "wrong"),
-		"reader does not have the root role": denied("reader", labtest.Password),
-	} {
-		r := labtest.RefusedBy(t, rig, p, "auth")
-		require.Contains(t, r.Found, why)
-		require.NotContains(t, r.Text(), labtest.Password)
-	}
-	p := denied("root", labtest.Password)
-	require.Empty(t, p.Denied)
-	res := labtest.MustRun(t, rig, p, root)
-	require.Equal(t, []string{h10, h11, h12}, labtest.Voters(res.View))
-	empty := labtest.MustRun(t, rig, denied("root", labtest.Password), root)
-	require.True(t, empty.Plan.Empty())
-	for user, may := range map[string]bool{"root": true, "reader": true, "mallory": false} {
-		g.Login = [2]string{user, labtest.Password}
-		c, err := g.Client(h11)
-		if err == nil {
-			var r *clientv3.GetResponse
-			if r, err = c.Get(t.Context(), "/kept"); err == nil {
-				require.Len(t, r.Kvs, 1)
+	requireLogins := func(keys int) {
+		for login, may := range map[[2]string]bool{
+			{"root", present}: true, {"reader", present}: true,
+			{"root", labtest.Password}: false, {"reader", labtest.Password}: false, {}: false,
+		} {
+			g.Login = login
+			c, err := g.Client(h11)
+			if err == nil {
+				var r *clientv3.GetResponse
+				if r, err = c.Get(t.Context(), "/kept"); err == nil {
+					require.Len(t, r.Kvs, keys)
+				}
+				require.NoError(t, c.Close())
 			}
-			require.NoError(t, c.Close())
+			require.Equal(t, may, err == nil, "%v: %v", login, err)
 		}
-		require.Equal(t, may, err == nil, "%s: %v", user, err)
 	}
+
+	crashAll()
+	labtest.RefusedBy(t, rg, labtest.Restore(t, file), "root-password")
+	_, err := labtest.Run(t, rg, labtest.Restore(t, file), as("root", labtest.Password))
+	require.ErrorContains(t, err, "the password of etcd's user root is replaced")
+	labtest.MustRun(t, rg, labtest.Restore(t, file), as("root", present))
+	require.True(t, labtest.MustRun(t, rg, labtest.Restore(t, file), as("root", present)).Plan.Empty())
+	requireLogins(1)
+
+	crashAll()
+	rebuild := labtest.CreateWithNewToken(t, new(true), nil)
+	labtest.MustRun(t, rg, rebuild, as("root", present))
+	requireLogins(0)
 }
 
 // enableAuth enables authentication, and other procedures work as root afterwards.

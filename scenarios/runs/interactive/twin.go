@@ -58,3 +58,11 @@ func (l *LabTwin) Build(ctx context.Context, inventory string, etcds []string) (
 	}
 	return l.twin.Unlike, errors.Join(err, lab.Close())
 }
+
+// CheckLab refuses a kind of lab from which other users could read the twin's snapshot.
+func (t *LabTwin) CheckLab(kind string) error {
+	if t.twin.Snapshot == "" {
+		return nil
+	}
+	return (&rig.Twin{Captured: t.twin}).CheckMayHaveRealData(kind)
+}

@@ -94,6 +94,11 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (result.Summary, error) {
 	if err != nil {
 		return fail(err)
 	}
+	if rh.Data != nil || rh.Snapshot != nil {
+		if err := rh.CheckMayHaveRealData(kind); err != nil {
+			return result.Summary{Verdict: result.Infra, Seed: spec.Seed}, err
+		}
+	}
 	remove, err := rh.ReplacePasswords(ctx, spec.Out)
 	if err != nil {
 		return fail(err)

@@ -95,7 +95,11 @@ func (n *Node) encode(w *world, name string) ([]byte, error) {
 	if n.Damaged {
 		return make([]byte, 32<<10), nil
 	}
-	return n.Data.database()
+	database, err := n.Data.database()
+	if c := w.Clusters[n.Data.history]; c != nil && err == nil {
+		return c.databaseWithAuth(database)
+	}
+	return database, err
 }
 
 // Configured returns the configuration of a machine's next start.

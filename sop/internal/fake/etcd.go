@@ -44,6 +44,7 @@ type Cluster struct {
 	Leases              map[int64]*lease
 	Alarms              map[uint64]string // by member ID
 	Auth                bool
+	AuthRevision        uint64
 	Users               map[string]*User
 	Roles               map[string][]*authpb.Permission
 	DBSize              int64

@@ -11,6 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 )
 
 // This file has users and roles.
@@ -19,6 +21,16 @@ import (
 type User struct {
 	Password string
 	Roles    []string
+	// Hash stands for the password of a user that was restored, until Password is set.
+	Hash []byte
+}
+
+// Accepts reports whether the user exists and has a password.
+func (u *User) Accepts(password string) bool {
+	if u != nil && u.Password == "" && u.Hash != nil {
+		return datadir.Users{"": {Hash: u.Hash}}.Accepts("", password)
+	}
+	return u != nil && u.Password == password
 }
 
 // authClient implements the server side of users and roles.
@@ -30,6 +42,7 @@ type authClient struct {
 func (a authClient) change(ctx context.Context, f func(c *Cluster) error) error {
 	return a.e.call(ctx, "auth", linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		c.Head++
+		c.AuthRevision++
 		return f(c)
 	})
 }
@@ -134,6 +147,7 @@ func (a authClient) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest, _ .
 			return rpctypes.ErrRootUserNotExist
 		}
 		c.Auth = true
+		c.AuthRevision-- // etcd does not count this change
 		return nil
 	})
 }
@@ -151,7 +165,7 @@ func (a authClient) Authenticate(ctx context.Context, in *pb.AuthenticateRequest
 		switch u := c.Users[in.Name]; {
 		case !c.Auth:
 			return rpctypes.ErrAuthNotEnabled
-		case u == nil || u.Password != in.Password:
+		case !u.Accepts(in.Password):
 			return rpctypes.ErrAuthFailed
 		}
 		return nil

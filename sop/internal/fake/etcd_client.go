@@ -126,7 +126,7 @@ func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Clus
 	if c.Auth && user == "" && what != login {
 		return false, rpctypes.ErrUserEmpty
 	}
-	if u := c.Users[user]; c.Auth && u != nil && password != "" && u.Password != password {
+	if u := c.Users[user]; c.Auth && u != nil && password != "" && !u.Accepts(password) {
 		return false, rpctypes.ErrAuthFailed
 	}
 	if entry := c.Members[p.ID]; needs != local && entry != nil && entry.Learner {
@@ -361,7 +361,7 @@ func (e *Client) Snapshot(ctx context.Context) (r io.ReadCloser, err error) {
 			}
 			b = WithSum(db)
 		}
-		b, err := withUsers(b, c.Users)
+		b, err := c.withAuth(b)
 		if err != nil {
 			return err
 		}

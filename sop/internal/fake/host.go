@@ -170,7 +170,7 @@ func (m *Machine) content(p string) ([]byte, error) {
 	case m.Files[p] != nil && m.Files[p].Data != nil:
 		return m.Files[p].encode(m.W, p)
 	case string(f.Content) == "database":
-		return nil, errors.New("the fake does not keep the content of a database")
+		return m.untrackedDatabase(p)
 	case strings.HasSuffix(p, ".wal") && len(f.Content) < 1024:
 		who, err := view.Identify(f.Content)
 		if c := m.W.Clusters[who.Cluster]; c != nil && err == nil {

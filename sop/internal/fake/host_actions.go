@@ -223,6 +223,7 @@ func (m *Machine) Do(a host.Act) error {
 			Mode:    0o600,
 			Data:    &store{Writes: WritesIn(content)},
 			keys:    keys,
+			auth:    view.SnapshotAuth(saved),
 		}
 		return nil
 	case host.RestoreData:
@@ -299,6 +300,7 @@ func (m *Machine) restoreData(a host.RestoreData) error {
 	}
 	if p.C.restoredKeys == nil {
 		p.C.restoredKeys = snapshot.keys
+		p.C.restoreAuth(snapshot.auth)
 		for key, value := range snapshot.keys {
 			p.C.Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), ModRevision: p.C.Revision}
 		}

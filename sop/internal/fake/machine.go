@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 )
 
 // This file has a host with its files.
@@ -83,6 +84,7 @@ type Node struct {
 	Data         *store // of a WAL or a database
 	Damaged      bool
 	keys         map[string]string // see patroniKeysIn
+	auth         datadir.Auth      // of a snapshot
 }
 
 const WantsPath = "/etc/systemd/system/multi-user.target.wants/etcd.service"

@@ -122,7 +122,7 @@ func (m *Machine) offersPatroni() bool {
 func (p *patroniProcess) logsInTo(c *Cluster) bool {
 	loaded, _ := config.ParsePatroni([]byte(p.Read)) // an invalid file has no login
 	user := c.Users[loaded.User]
-	return !c.Auth || (user != nil && user.Password == loaded.Password)
+	return !c.Auth || user.Accepts(loaded.Password)
 }
 
 // StopPatroni also stops PostgreSQL, unless Patroni is paused or has not reached etcd since its start.

@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/logins"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -215,7 +215,7 @@ func (m *Machine) rejection(r probe.Request, p *Process) string {
 		return rpctypes.ErrUserEmpty.Error()
 	case r.User == "":
 		user = p.C.Users[certName]
-	case user == nil || user.Password != r.Password:
+	case !user.Accepts(r.Password):
 		return rpctypes.ErrAuthFailed.Error()
 	}
 	if user == nil || !slices.Contains(user.Roles, view.RootName) && !p.C.mayRead(user, r.Reads) {
@@ -238,7 +238,7 @@ func (m *Machine) commonName(file string) string {
 func (c *Cluster) mayRead(u *User, key string) bool {
 	return slices.ContainsFunc(u.Roles, func(role string) bool {
 		return slices.ContainsFunc(c.Roles[role], func(p *authpb.Permission) bool {
-			return p.PermType != authpb.WRITE && procedure.PermissionCovers(p, key, strings.HasSuffix(key, "/"))
+			return p.PermType != authpb.WRITE && logins.PermissionCovers(p, key, strings.HasSuffix(key, "/"))
 		})
 	})
 }
@@ -275,7 +275,7 @@ func (g *Rig) LockedOutClients() (names []string) {
 	g.World.Tick()
 	admits := func(name, password, key string) bool {
 		user := c.Users[name]
-		return !c.Auth || user != nil && user.Password == password && (slices.Contains(user.Roles, view.RootName) || c.mayRead(user, key))
+		return !c.Auth || user.Accepts(password) && (slices.Contains(user.Roles, view.RootName) || c.mayRead(user, key))
 	}
 	for _, m := range g.World.Machines {
 		if p := m.Patroni; p != nil && p.On {

@@ -288,6 +288,14 @@ func SameMinorVersion() plan.Safeguard {
 func CredentialsValid() plan.Safeguard {
 	return plan.Check(safeguard.Auth, func(v view.View) error {
 		for _, l := range v.Looks {
+			if l.Denied != "" && v.LacksRootRole() {
+				return &plan.Refusal{
+					Host:   l.Host,
+					Found:  "the member accepts the password of the user " + v.Admin.User + ", which lacks the role root",
+					Needed: "a user with the role root, which etcd requires even for a snapshot",
+					Hint:   advice.Say("log in as root; or run as root: %s", GrantRootRole(v)),
+				}
+			}
 			if l.Denied != "" {
 				return &plan.Refusal{
 					Host:  l.Host,
@@ -300,6 +308,13 @@ func CredentialsValid() plan.Safeguard {
 		}
 		return nil
 	})
+}
+
+// GrantRootRole returns the command that gives etcdrill's user the role root. etcdctl asks for root's password.
+func GrantRootRole(v view.View) advice.Command {
+	grant := advice.Etcdctl("user", "grant-role", v.Admin.User, view.RootName)
+	grant.Shell = "env -u ETCDCTL_PASSWORD ETCDCTL_USER=root " + grant.Shell
+	return grant
 }
 
 // RefuseNoCluster returns the refusal for the case that no member reports its member list, either

@@ -2,8 +2,6 @@ package step
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 
@@ -42,7 +40,7 @@ func SetUpLogin(v view.View, h string, between ...plan.Step) []plan.Step {
 		Title: "write etcd.pass",
 		Host:  h,
 		Act:   plan.WritePassword{Host: h},
-		Until: UnlessUnreachable(v, h, hasPassword(h)),
+		Until: UnlessUnreachable(v, h, guard.HasRootPassword(h)),
 	})
 	steps = append(steps, between...)
 	return append(steps, plan.Step{
@@ -84,7 +82,7 @@ func keepsPassword(v view.View, name string) bool {
 	}
 	facts := v.HostOrZero(name).Facts
 	if facts.Sums[config.PassPath] != "" && v.RootPassword() != "" {
-		return hasPassword(name)(v) == nil
+		return guard.HasRootPassword(name)(v) == nil
 	}
 	if facts.Sums[config.PassPath] != "" || guard.PasswordPath(v, name) != "" {
 		return true
@@ -112,27 +110,6 @@ func LoginWarnings(v view.View) []advice.Note {
 		config.PassPath)
 	return []advice.Note{unwritten.Advise("; to write it later, "+guard.CredentialsHint(v)).
 		Advise(", and run %s", installClientEnv())}
-}
-
-// hasPassword holds when etcd.pass on a host has root's password. Only its checksum is
-// observed.
-func hasPassword(name string) plan.Condition {
-	return func(v view.View) error {
-		facts, err := view.HostFacts(v, name)
-		if err != nil {
-			return err
-		}
-		if err := view.CheckReadableIn(name, facts, config.PassPath); err != nil {
-			return err
-		}
-		if !slices.ContainsFunc([]string{"", "\n"}, func(end string) bool {
-			sum := sha256.Sum256([]byte(v.RootPassword() + end))
-			return facts.Sums[config.PassPath] == hex.EncodeToString(sum[:])
-		}) {
-			return fmt.Errorf("%s on %s does not have root's password", config.PassPath, name)
-		}
-		return nil
-	}
 }
 
 // envSetsUser holds when etcdctl.sh on a host sets a user. It also holds if there is no such
@@ -167,18 +144,9 @@ func LoginHosts(v view.View) []string {
 	})
 }
 
-// HostsWithOtherPassword returns those of some hosts whose etcd.pass is known to differ from root's password.
-func HostsWithOtherPassword(v view.View, names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		h := v.HostOrZero(name)
-		hasOwnFile := h.Reachable() && h.Facts.Sums[config.PassPath] != "" && !plan.LeavesLoginFiles(v, name)
-		return v.RootPassword() == "" || !hasOwnFile || hasPassword(name)(v) == nil
-	})
-}
-
 // PasswordWarnings warns of each etcd.pass that has another password.
 func PasswordWarnings(v view.View, names []string) (warnings []advice.Note) {
-	for _, name := range HostsWithOtherPassword(v, names) {
+	for _, name := range guard.HostsWithOtherPassword(v, names) {
 		warnings = append(warnings, advice.NoteOn(name, "%s on %s has a different password than the one given for "+
 			"root, and is overwritten",
 			config.PassPath, name))
@@ -216,7 +184,7 @@ func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 							Add("; afterwards, to give that host root's password in "+config.PassPath+": %s",
 								installClientEnv()),
 					})
-				case hasPassword(name)(v) != nil:
+				case guard.HasRootPassword(name)(v) != nil:
 					all = append(all, &plan.Refusal{
 						Host:   name,
 						Found:  config.PassPath + " does not have root's password",

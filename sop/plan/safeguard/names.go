@@ -116,6 +116,7 @@ const (
 	Auth                = "auth"
 	RootPassword        = "root-password"
 	ClientCredentials   = "client-credentials"
+	PasswordUsable      = "password-usable"
 	PasswordChange      = "password-change"
 	PasswordCopies      = "password-copies"
 	PatronictlLogin     = "patronictl-login"

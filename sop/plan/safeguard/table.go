@@ -103,7 +103,7 @@ var topics = []struct {
 	}, {
 		Name: "consent",
 		Checks: "refuses to discard data until you have confirmed it. At a terminal, it also asks before data moves " +
-			"or a port changes",
+			"or a port changes. To replace a password, it needs a yes or `-expect=HASH`",
 		Show: advice.Shell("the same command with -plan -sudo"),
 	}}},
 	{"Quorum and membership", []Declaration{{
@@ -571,7 +571,7 @@ var topics = []struct {
 		Name: "clients-accepted",
 		Checks: "stops the run and rolls the change back if a known client worked before a change, and fails after " +
 			"it. This is checked after a member has changed, and after authentication is enabled. The safeguard also " +
-			"refuses a restart or a removal if Patroni's user cannot read Patroni's TLS files, and a rebuild if the new " +
+			"refuses a restart or a removal if Patroni's user cannot read Patroni's TLS files, and a rebuild or a restore if the new " +
 			"cluster would reject a client",
 		Risk: "the change stays, and the failing clients cannot use the changed members; Patroni demotes its primary " +
 			"when it can use none",
@@ -634,8 +634,9 @@ var topics = []struct {
 			"a failover",
 	}}},
 	{"Authentication", []Declaration{{
-		Name:   "auth",
-		Checks: "refuses if authentication is enabled, and etcdrill has no login that may read the member list",
+		Name: "auth",
+		Checks: "refuses if authentication is enabled, and etcdrill has no login with the role root. It also refuses a restore " +
+			"or a rebuild if two places have different passwords for one user, or if only you can know whether authentication was on",
 		ByHand: show.Shell("etcdctl user list"),
 	}, {
 		Name: "root-password",
@@ -648,6 +649,10 @@ var topics = []struct {
 			"or can get them from `pg_etcd_password`. Clients with the same user must have the same password, " +
 			"which for an existing user is the one in etcd. A client that logs in as root must have the password " +
 			"that etcdrill will set for root",
+	}, {
+		Name: "password-usable",
+		Checks: "refuses to give a user a password that cannot work: one with more than 72 bytes, a line break or another " +
+			"control character, or one that is not UTF-8",
 	}, {
 		Name: "password-change",
 		Checks: "refuses to change a password unless every known client with that password can get the new one and " +

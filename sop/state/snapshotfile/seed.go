@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// WriteSeeded writes a verified backup, or an empty snapshot, to a file and adds the keys of a
+// WriteSeeded writes a verified backup, or an empty snapshot, to a file and adds the keys and the users of a
 // seed. It returns the SHA-256 of the result.
 func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file string) (sum string, err error) {
 	if seed.Empty != nil {
@@ -18,7 +18,8 @@ func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file 
 	} else {
 		err = UnpackSnapshot(ctx, backup.From, file)
 	}
-	if err != nil || seed.Empty == nil && len(seed.Edits) == 0 {
+	isUnchanged := seed.Empty == nil && len(seed.Edits) == 0 && seed.Auth == nil
+	if err != nil || isUnchanged {
 		return backup.SHA256, err
 	}
 	if sum, err = localfile.SHA256(file); err != nil {
@@ -29,6 +30,11 @@ func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file 
 	}
 	if err := datadir.EditKeys(file, seed.Edits); err != nil {
 		return "", fmt.Errorf("write Patroni's keys: %w", err)
+	}
+	if seed.Auth != nil {
+		if err := datadir.ReplaceAuth(file, *seed.Auth); err != nil {
+			return "", fmt.Errorf("write the users and roles: %w", err)
+		}
 	}
 	saved, err := VerifySnapshot(file)
 	return saved.FileSHA, err

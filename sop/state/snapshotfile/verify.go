@@ -52,20 +52,8 @@ func DescribeSnapshot(f io.ReaderAt, sum *datadir.TrailerCheck, strict bool) (vi
 		return view.Saved{}, err
 	}
 	saved := view.Saved{Bytes: sums.Bytes, SHA256: sums.Backend, FileSHA: sums.File, Revision: b.Revision, Index: b.Index, Keys: b.Keys,
-		Compacted: b.Compacted, Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth, Leaders: b.Leaders}
-	return view.WithSnapshotUsers(view.WithPatroniKeys(saved, b.Patroni), b.Users), nil
-}
-
-// SnapshotAdmits returns an error if a user could not log in, or would lack the root role,
-// in a cluster that is restored from a snapshot. It returns nil if authentication is off
-// in the snapshot.
-func SnapshotAdmits(path, user, password string) error {
-	plain, _, remove, err := plainSnapshot(context.Background(), path)
-	if err != nil {
-		return err
-	}
-	defer remove()
-	return datadir.Admits(plain, user, password)
+		Compacted: b.Compacted, Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth.On, Leaders: b.Leaders}
+	return view.WithSnapshotAuth(view.WithPatroniKeys(saved, b.Patroni), b.Auth), nil
 }
 
 // ReadRecord reads the JSON record next to a snapshot. On error it returns the zero Saved.

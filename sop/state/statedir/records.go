@@ -19,6 +19,7 @@ type progressRecord struct {
 	Term     uint64 `json:"term"`
 	Index    uint64 `json:"raft_index"`
 	Revision int64  `json:"revision"`
+	HasAuth  bool   `json:"auth,omitempty"`
 }
 
 func (d Dir) progressPath() string { return d.File("last-seen") }
@@ -35,6 +36,12 @@ func (d Dir) ReadProgress(newest *view.Saved) copies.Copy {
 	return copies.Copy{}
 }
 
+// ReadLastSeenAuth reports whether a cluster had authentication on at the end of the last run.
+func (d Dir) ReadLastSeenAuth(cluster uint64) bool {
+	r := readRecord[progressRecord](d.progressPath())
+	return r != nil && r.Cluster == cluster && r.HasAuth
+}
+
 // RecordProgress updates the record after a run. Only a waiver accepts a cluster that went back.
 func (d Dir) RecordProgress(v view.View) error {
 	c, ok := view.ServingCopy(v)
@@ -45,7 +52,14 @@ func (d Dir) RecordProgress(v view.View) error {
 	if c.Current = true; v.LostHistoryEvidence() == "" && copies.Compare(v.Admin.LastSeenCopy, c).Relation == copies.Diverged {
 		return nil
 	}
-	b, err := json.Marshal(progressRecord{c.Cluster, c.Term, c.Commit, c.Revision})
+	hasAuth, isKnown := v.AuthEnabled()
+	if hasAuth {
+		d.ForgetLostAuth()
+	}
+	if !isKnown {
+		hasAuth = d.ReadLastSeenAuth(c.Cluster)
+	}
+	b, err := json.Marshal(progressRecord{c.Cluster, c.Term, c.Commit, c.Revision, hasAuth})
 	if err != nil {
 		return err
 	}

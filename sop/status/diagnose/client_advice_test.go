@@ -213,8 +213,8 @@ func TestAuthenticationEnabledByHandIsOneItem(t *testing.T) {
 		text := c.requireOneItem(22)
 		require.Equal(t, 1, strings.Count(text, "choice 1:"), text)
 		require.Regexp(t, `(?s)first  Patroni: .*username.*first  vip-manager: .*etcd-user.*`+
-			`choice 1.*pausePatroni.*user add pg-test.*readwrite /pg/pg-test/.*restart vip-manager.*startCluster.*`+
-			`choice 2.*auth disable`, text)
+			`choice 1.*pausePatroni.*user add pg-test.*readwrite /pg/pg-test/.*restart vip-manager.*startCluster`, text)
+		require.NotContains(t, text, "auth disable")
 		require.NotContains(t, text, "as above")
 		require.NotContains(t, text, "not known")
 		require.NotRegexp(t, `(?m)^! vip:|^! PostgreSQL`, text)
@@ -226,8 +226,8 @@ func TestEnableAuthIsAdvisedIfItCanGiveTheLogins(t *testing.T) {
 		c.enableAuthByHand()
 		c.Ask("pg_etcd_password: from-the-inventory")
 		_, text := c.checkedReport()
-		require.Regexp(t, `(?s)choice 1.*etcdrill enableAuth.*choice 2.*auth disable`, text)
-		require.NotRegexp(t, `user add|username`, text)
+		require.Regexp(t, `(?s)choice 1.*etcdrill enableAuth`, text)
+		require.NotRegexp(t, `user add|username|auth disable`, text)
 	})
 }
 

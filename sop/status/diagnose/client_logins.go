@@ -43,9 +43,8 @@ func (r rejection) adviseLogin() (cause string) {
 	return "etcd requires a user, and none is set"
 }
 
-// offerLogins gives the clients that lack a login or a permission the choice between that and no authentication.
+// offerLogins gives the clients that lack a login or a permission the commands that let them in.
 func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]probe.Stage) {
-	withoutAuth := disableAuthChoice(s.view, "") // it lets the clients of all clusters in
 	byPrefix := map[string][]*advice.Finding{}
 	for i, f := range all {
 		stage := stages[clientFile{f.Host, f.Client.File}]
@@ -54,12 +53,6 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 			c := s.withFile(f.Host, f.Client.File)
 			prefix := c.login().prefix
 			byPrefix[prefix] = append(byPrefix[prefix], &all[i])
-			if s.mayBePromotedUnchecked(c) {
-				withoutAuth.OnlyIf = mayPromote
-			}
-			if c.keepsTryingToLogIn() {
-				withoutAuth.Commands = append(withoutAuth.Commands, s.restartInLoginChoice(c)...)
-			}
 		}
 	}
 	canRun := len(byPrefix) > 0 && s.view.RootPassword() != "" && procedure.CanGiveLogins(s.view)
@@ -67,7 +60,7 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 		return stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin && s.withFile(f.Host, f.Client.File).login().isInFile
 	}
 	for _, findings := range byPrefix {
-		choices := advice.Choices{s.createUsersChoice(findings, stages), withoutAuth}
+		choices := advice.Choices{s.createUsersChoice(findings, stages)}
 		if s.mayBePromotedUnchecked(s.withFile(findings[0].Host, findings[0].Client.File)) {
 			choices[0].OnlyIf = mayPromote
 		}
@@ -86,10 +79,6 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 		}
 	}
 }
-
-// keepsTryingToLogIn is true for a Patroni without a login that was rejected after its start. It fails even once
-// authentication is off, and a reload does not help.
-func (c siteClient) keepsTryingToLogIn() bool { return c.row.Answer.IsPresent() && !c.login().isInFile }
 
 // restartInLoginChoice leaves out a restart that would stop writes; the next status offers it.
 func (s siteClients) restartInLoginChoice(c siteClient) []advice.Command {
@@ -137,15 +126,6 @@ func (l login) commands(lacksLogin bool) (all []advice.Command) {
 	role.Shell += "; " + advice.Etcdctl("role", "grant-permission", "--prefix=true", l.user, "readwrite", l.prefix).Shell
 	role.Shell += "; " + advice.Etcdctl("user", "grant-role", l.user, l.user).Shell
 	return append(all, role)
-}
-
-func disableAuthChoice(v view.View, condition string) advice.Choice {
-	return advice.Choice{
-		Keeps:    "the clients as they are, and turn authentication off",
-		Loses:    "access control: any client that can connect may write all keys",
-		OnlyIf:   condition,
-		Commands: []advice.Command{setUpEtcdctl(v), advice.Etcdctl("auth", "disable")},
-	}
 }
 
 // setUpEtcdctl gives etcdctl the endpoints, a certificate and root's login.

@@ -33,7 +33,6 @@ func (r rejection) adviseMemberList() (cause string) {
 	}
 	if len(causes) == 0 {
 		f.Add("Patroni needs that list at each start. Check that all members run the same release.")
-		f.AddChoices(disableAuthChoice(v, "authentication is not needed"))
 		return "the member denies it"
 	}
 	return strings.Join(causes, ", and ")

@@ -180,7 +180,6 @@ func (r rejection) adviseClientCert() (cause string) {
 		cause = "the member requires one, and the client sends none"
 	case isAboutCommonName(p):
 		cause = "it has a common name, which etcd's HTTP gateway rejects while authentication is enabled"
-		r.finding.AddChoices(disableAuthChoice(v, "authentication is not needed"))
 	case foreign != nil:
 		cause = "it is from a CA that the members do not trust (" + foreign.name() + ")"
 	case r.hasExpiredCert():

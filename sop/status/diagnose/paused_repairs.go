@@ -116,7 +116,8 @@ func (s siteClients) pauseDuringRepairs(all []advice.Finding) {
 			if f.Condition() == "" { // the caution is no alternative to the commands
 				remedies[i] = remedies[i].Afterwards()
 			}
-			if isRepairedByEdit := len(choices[i]) < 2; isRepairedByEdit {
+			isAutomatic := len(choices[i]) == 1 && advice.CallsAny(choices[i][0].Commands, advice.TargetEnableAuth)
+			if isRepairedByEdit := len(choices[i]) < 2 && !isAutomatic; isRepairedByEdit {
 				all[i].Add("Run pausePatroni before any edit, or a replica that lacks rows may be promoted.")
 			}
 			scope, _ := recovery.LiveScope(s.view, c.row.Config.Prefix)

@@ -1,7 +1,6 @@
 package diagnose_test
 
 import (
-	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -51,14 +50,14 @@ func TestLoginChoicesPausePatroni(t *testing.T) {
 				change(former, replica)
 				d := c.diagnosis("client-rejected", replica.Name)
 				require.Regexp(t, said, d.Manual)
-				require.Len(t, d.Choices, 2)
+				require.Len(t, d.Choices, 1)
 				for _, choice := range d.Choices {
 					requirePausedRepair(t, choice.Commands)
 				}
 			})
 		})
 	}
-	const noDoubt = `and password\.$`
+	const noDoubt = `and password\. Run pausePatroni before any edit, [^.]*\.$`
 	row("the newest waits for etcd", noDoubt, func(_, _ *fake.Machine) {})
 	row("it is stopped", noDoubt, func(former, _ *fake.Machine) { former.Patroni.On = false })
 	row("its host is silent", "may have been the last primary", func(former, _ *fake.Machine) { former.Reach = false })
@@ -138,26 +137,6 @@ func TestLeaderlessClusterIsJudgedByTheRule(t *testing.T) {
 		former.Reach = false
 		require.Contains(t, c.diagnosis("postgres-without-leader", "").Manual, former.Name+" cannot be read")
 	})
-}
-
-func TestTurningAuthenticationOffRestartsNoPatroniInVain(t *testing.T) {
-	for name, prepare := range map[string]func(c *remedyCase, pg *fake.Postgres){
-		"the primary still serves": func(c *remedyCase, _ *fake.Postgres) { c.enableAuthByHand() },
-		"it has a login": func(c *remedyCase, pg *fake.Postgres) {
-			users := c.withLogins().Users
-			maps.DeleteFunc(users, func(name string, _ *fake.User) bool { return name != "root" })
-			c.Demote(pg)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
-				prepare(c, pg)
-				c.loseEtcd(fake.PgHosts...)
-				commands := c.diagnosis("client-rejected", fake.PgHosts[0]).Choices[1].Commands
-				require.Equal(t, "etcdctl auth disable", commands[len(commands)-1])
-			})
-		})
-	}
 }
 
 func TestClusterWithAPrimaryNeedsNoPause(t *testing.T) {

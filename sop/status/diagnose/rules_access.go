@@ -105,7 +105,7 @@ func passwordFilesOutdated(v view.View) []advice.Finding {
 			all = append(all, advice.Finding{Host: c.Host, Message: message, Advice: install})
 		}
 	}
-	hosts := step.HostsWithOtherPassword(v, plan.ClientEnvHosts(v))
+	hosts := guard.HostsWithOtherPassword(v, plan.ClientEnvHosts(v))
 	if len(hosts) == 0 {
 		return all
 	}
@@ -124,6 +124,16 @@ func credentialsRejected(v view.View) []advice.Finding {
 	l := v.FirstAuthRejection()
 	if l == nil || v.Admin.User == "" {
 		return nil
+	}
+	if v.LacksRootRole() {
+		return []advice.Finding{{
+			Message: fmt.Sprintf("the member on %s accepts the password of the user %s, which lacks the role root", l.Host, v.Admin.User),
+			Cause:   advice.KnownCause("etcd requires that role for all administration, even for a snapshot."),
+			Advice: advice.Steps{
+				advice.Say("Log in as root, or grant the role."),
+				advice.Do(setUpEtcdctl(v), guard.GrantRootRole(v)).OnlyIf("that user may read and change everything"),
+			},
+		}}
 	}
 	return []advice.Finding{{Message: fmt.Sprintf("the member on %s does not accept user %s as an administrator: %s", l.Host, v.Admin.User, textfmt.FirstLine(l.Denied)),
 		Advice: advice.Steps{advice.Say("Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. "+

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
@@ -253,12 +252,6 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 		return f
 	}
 	create := createEmptyCluster(v, len(v.GoneHosts()) > 0, len(findRemains(v).onHosts) > 0)
-	loses := "etcd's users and roles, if it has any"
-	snapshotHasAuth := v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth
-	if step.AuthToBeLost(v) != nil || snapshotHasAuth {
-		create = create.With(advice.FlagAuth)
-		loses = "etcd's users and roles, except for root and those of the known clients"
-	}
 	rebuild := slices.Concat(stopAll(v), forgetGoneHosts(v), []advice.Command{create})
 	if r := predict.SequenceRefusal(v, rebuild); r != nil && r.Safeguard == safeguard.MovedAway {
 		return f // the hosts are new, and a choice that is refused would hide the restore too
@@ -271,7 +264,7 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 		OnlyIf:   f.Condition(),
 	}, {
 		Keeps:    "each latest primary, which writes Patroni's keys and its present configuration to an empty cluster",
-		Loses:    loses,
+		Loses:    "etcd's keys; its users and roles stay",
 		Commands: rebuild,
 		OnlyIf:   f.Condition(),
 	}})

@@ -91,8 +91,8 @@ func TestWhenAnEmptyClusterIsOffered(t *testing.T) {
 	row("it may have other keys", wiped().Snapshot(9), "no")
 	row("there is nothing to restore", wiped().Edit(onlyPatroni), "no")
 	row("there is no snapshot", onlyA().Edit(onlyPatroni), "yes")
-	row("the snapshot has authentication", wiped().Snapshot(9, withAuth).Edit(onlyPatroni), "with -auth")
-	row("the survivor has authentication", healthy().Lose(B, C).Edit(onlyPatroni).Edit(asksForPassword), "with -auth")
+	row("the snapshot has authentication", wiped().Snapshot(9, withAuth).Edit(onlyPatroni), "yes") // the rebuild decides that
+	row("the survivor has authentication", healthy().Lose(B, C).Edit(onlyPatroni).Edit(asksForPassword), "yes")
 }
 
 func TestWhichBackupsAreOfThisCluster(t *testing.T) {

@@ -52,7 +52,7 @@ func ForRun(
 		}
 		return checkDestination(p)
 	case procedure.Restore:
-		return readSnapshot(ctx, s, p), nil
+		return readSnapshot(p), nil
 	}
 	return p, err
 }
@@ -93,19 +93,12 @@ func checkDestination(p procedure.Snapshot) (plan.Procedure, error) {
 }
 
 // readSnapshot adds what the file contains, or why it cannot be restored. The plan refuses then.
-func readSnapshot(ctx context.Context, s *observe.Observer, p procedure.Restore) procedure.Restore {
+func readSnapshot(p procedure.Restore) procedure.Restore {
 	var err error
 	if p.Snapshot, err = snapshotfile.ReadSnapshot(p.File); err != nil {
 		p.Problem = err.Error()
 		if _, err := os.Stat(p.File); errors.Is(err, fs.ErrNotExist) {
 			p.Problem = p.File + " does not exist; the name may be mistyped"
-		}
-		return p
-	}
-	if p.Snapshot.Auth {
-		s.FindPassword(ctx)
-		if err := snapshotfile.SnapshotAdmits(p.File, s.Login().User, s.Login().Password); err != nil {
-			p.Denied = err.Error()
 		}
 	}
 	return p

@@ -8,14 +8,9 @@ import (
 	"hash/crc32"
 	"io"
 	"regexp"
-	"slices"
-	"time"
 	"unicode/utf8"
 
-	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/boltfile"
@@ -33,8 +28,7 @@ type Backend struct {
 	Voters    []string            // the first peer URL of each
 	URLsOf    map[uint64][]string // the peer URLs, by member ID
 	Storage   string              // storage version; empty before 3.6
-	Auth      bool                // authentication is enabled
-	Users     Users
+	Auth      Auth
 	Leaders   map[string]string // values of leader keys, such as Patroni's
 	Patroni   map[string]string // values of the keys that describe Patroni's scopes and instances
 
@@ -72,10 +66,8 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 			return b.readRevision(key, value, live, []byte(uncounted), strict)
 		case "members":
 			members.readEntry(value)
-		case "authUsers":
-			b.readUser(value)
-		case "auth":
-			b.Auth = b.Auth || string(key) == "authEnabled" && slices.Equal(value, []byte{1})
+		case authBucket, usersBucket, rolesBucket:
+			b.Auth.readEntry(bucket, key, value)
 		case "meta":
 			switch {
 			case string(key) == "storageVersion": // since 3.6
@@ -151,25 +143,6 @@ func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []by
 	return nil
 }
 
-// Users has the hash of each user's password, by name.
-type Users map[string][]byte
-
-// Accepts reports whether a user exists and has this password.
-func (u Users) Accepts(name, password string) bool {
-	return bcrypt.CompareHashAndPassword(u[name], []byte(password)) == nil
-}
-
-func (b *Backend) readUser(value []byte) {
-	var user authpb.User
-	if proto.Unmarshal(value, &user) != nil { // an entry that cannot be parsed is ignored
-		return
-	}
-	if b.Users == nil {
-		b.Users = Users{}
-	}
-	b.Users[string(user.Name)] = user.Password
-}
-
 // keepLeader keeps what a revision says if its key names a leader.
 func (b *Backend) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
 	const longest = 256 // the names of Patroni's instances are short
@@ -200,38 +173,6 @@ func (b *Backend) keepPatroniKey(kv *mvccpb.KeyValue, deleted bool) {
 	default:
 		b.Patroni[string(kv.Key)] = string(kv.Value)
 	}
-}
-
-// Admits returns an error if authentication is enabled in a verified database, and a user could
-// not log in or would lack the root role.
-func Admits(file, user, password string) error {
-	db, err := bbolt.Open(file, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	defer db.Close()
-	return db.View(func(tx *bbolt.Tx) error {
-		auth, users := tx.Bucket([]byte("auth")), tx.Bucket([]byte("authUsers"))
-		switch {
-		case auth == nil || !slices.Equal(auth.Get([]byte("authEnabled")), []byte{1}):
-			return nil
-		case user == "":
-			return errors.New("authentication is enabled in the snapshot, and no user is given")
-		case users == nil || users.Get([]byte(user)) == nil:
-			return fmt.Errorf("authentication is enabled in the snapshot, and it has no user %s", user)
-		}
-		var u authpb.User
-		if err := proto.Unmarshal(users.Get([]byte(user)), &u); err != nil {
-			return fmt.Errorf("user %s in the snapshot: %w", user, err)
-		}
-		if !(Users{user: u.Password}).Accepts(user, password) {
-			return fmt.Errorf("authentication is enabled in the snapshot, and %s has a different password there", user)
-		}
-		if !slices.Contains(u.Roles, "root") {
-			return fmt.Errorf("authentication is enabled in the snapshot, and %s does not have the root role there", user)
-		}
-		return nil
-	})
 }
 
 // ErrNoKeyBucket is also the error for the file that etcd leaves if its first start fails.

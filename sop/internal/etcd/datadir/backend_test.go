@@ -83,17 +83,25 @@ func TestReadersAgreeWithEtcd(t *testing.T) {
 			require.Equal(t, []uint64{want.Member}, b.Members)
 			require.Equal(t, []string{want.PeerURL}, b.Voters)
 			require.Equal(t, want.Storage, b.Storage)
-			require.Equal(t, want.Auth, b.Auth, "authentication")
+			require.Equal(t, want.Auth, b.Auth.On, "authentication")
 			require.Equal(t, want.Leader, b.Leaders[leaderKey])
 			require.Positive(t, b.Index)
 			require.LessOrEqual(t, b.Index, want.Applied) // the start has added entries
 
 			if want.Auth {
-				require.True(t, b.Users.Accepts("root", rootPassword))
-				require.False(t, b.Users.Accepts("root", "another") || b.Users.Accepts("other", rootPassword))
+				require.True(t, b.Auth.Users.Accepts("root", rootPassword))
+				require.False(t, b.Auth.Users.Accepts("root", "another") || b.Auth.Users.Accepts("other", rootPassword))
 				file := tempDatabase(t, content)
-				require.NoError(t, Admits(file, "root", rootPassword))
-				require.ErrorContains(t, Admits(file, "root", "another"), "different password")
+				replaced := b.Auth.Clone()
+				replaced.Revision += 100
+				replaced.Users["by-cert"] = User{Roles: []string{"reader"}, NoPassword: true}
+				replaced.Roles["reader"] = []Permission{{Key: []byte("/a"), RangeEnd: []byte("/b")}}
+				require.NoError(t, ReplaceAuth(file, replaced))
+				edited, err := os.ReadFile(file)
+				require.NoError(t, err)
+				stored, err := ReadAuth(bytes.NewReader(edited), int64(len(edited)))
+				require.NoError(t, err)
+				require.Equal(t, AuthCopy{Auth: replaced, Members: b.Members, KeyRevision: want.Revision}, stored)
 			}
 		})
 	}

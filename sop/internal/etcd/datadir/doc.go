@@ -6,7 +6,7 @@
 // Identify and ReadLog read a WAL, ReadBackend reads a database, and OpenBackup and
 // TrailerCheck handle the forms in which a database is backed up.
 //
-// Three functions change files on the machine that they run on. EditKeys edits a snapshot in
+// Four functions change files on the machine that they run on. EditKeys and ReplaceAuth edit a snapshot in
 // place, and WriteEmptySnapshot replaces one. RaiseRaftIndex rewrites the database, the WAL and the
 // raft snapshot of a data directory that etcdutl has just restored. WriteSnapshot and TailOf only
 // produce bytes, which the caller stores.

@@ -88,9 +88,6 @@ func tasks() []task {
 			run(g, g.Snapshot())
 			g.WipeData(members...)
 			run(g, g.Restore(time.Now()))
-			// The users are part of the data, and the fake's etcdutl leaves them out.
-			restored := g.Etcd()
-			restored.Auth, restored.Users, restored.Roles = old.Auth, old.Users, old.Roles
 		},
 	}, {
 		name:       "rotateCerts",

@@ -120,12 +120,12 @@ func TestARebuildFindsRootsPasswordOnTheMembers(t *testing.T) {
 		}
 		g.MustAs(op, rebuild(g))
 		require.True(g.T, g.Etcd().Auth)
-		require.Equal(g.T, fake.Secret, g.Etcd().Users["root"].Password)
+		require.True(g.T, g.Etcd().Users["root"].Accepts(fake.Secret))
 	})
 }
 
 func TestAnotherAdminHostFinishesARebuildWithAuthentication(t *testing.T) {
-	for _, step := range []plan.StepID{plan.StepWriteConfig, plan.StepAddRootRole, plan.StepSetStateExisting} {
+	for _, step := range []plan.StepID{plan.StepWriteConfig, plan.StepRestoreData, plan.StepStart, plan.StepSetStateExisting} {
 		t.Run(string(step), func(t *testing.T) {
 			onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
 				first := g.AsRoot()

@@ -49,6 +49,9 @@ func (c Client) WithOtherLogin(facts host.Facts, user, password string) (host.Fi
 	if r := c.Access(facts).Request; r.User != user || r.Password != password {
 		return host.File{}, errors.New("a URL, a variable, an option or another file would override the login")
 	}
+	if source := c.otherLoginSource(facts, user, password); source != "" {
+		return host.File{}, errors.New(source + " has another login, and may override the file")
+	}
 	return file, nil
 }
 
