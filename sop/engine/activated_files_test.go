@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -21,6 +22,7 @@ func reviewedHash(g *fake.Rig, p plan.Procedure) string {
 }
 
 func TestAnEditAfterTheReview(t *testing.T) {
+	testenv.Slow(t)
 	appendTo := func(host, file, line string) func(*fake.Rig) {
 		return func(g *fake.Rig) { g.PutFile(host, file, g.Content(host, file)+line+"\n") }
 	}

@@ -83,6 +83,7 @@ func TestDryRunWithoutRootShowsTheClientsOfARotation(t *testing.T) {
 }
 
 func TestDryRunWithoutRootPromisesOnlyWhatTheRunDoes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)

@@ -88,6 +88,7 @@ func requirePasswords(g *fake.Rig, root, client string) {
 }
 
 func TestEnableAuthChangesPasswords(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "pg-test")
@@ -114,6 +115,7 @@ func TestEnableAuthChangesPasswords(t *testing.T) {
 }
 
 func TestEnableAuthChangesThePasswordOfClientsThatLogInAsRoot(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "root")
@@ -124,6 +126,7 @@ func TestEnableAuthChangesThePasswordOfClientsThatLogInAsRoot(t *testing.T) {
 }
 
 func TestEnableAuthEnablesAuthAndChangesAPasswordInOneRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
@@ -140,6 +143,7 @@ func TestEnableAuthEnablesAuthAndChangesAPasswordInOneRun(t *testing.T) {
 }
 
 func TestEnableAuthFinishesAChangeThatWasMadeOnlyInEtcd(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "pg-test")
@@ -156,6 +160,7 @@ func TestEnableAuthFinishesAChangeThatWasMadeOnlyInEtcd(t *testing.T) {
 }
 
 func TestOutdatedPatronictlIsReportedAndRepaired(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "pg-test")
@@ -212,6 +217,7 @@ func TestEnableAuthRefusesAPasswordThatCannotWork(t *testing.T) {
 }
 
 func TestEnableAuthRefusesAPasswordThatAClientCannotGet(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	replica := fake.PgHosts[1]
 	for name, c := range map[string]struct {
@@ -254,6 +260,7 @@ func TestEnableAuthRefusesAPasswordThatAClientCannotGet(t *testing.T) {
 }
 
 func TestUnreadPasswordIsNotAnUnchangedOne(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "pg-test")
@@ -301,6 +308,7 @@ func TestKilledPasswordChangeLocksNoClientOut(t *testing.T) {
 }
 
 func TestDefaultPasswordReplacesNoSecret(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const published = "Etcd.Root"
 	for name, isOn := range map[string]bool{"with authentication": true, "after a rollback": false} {

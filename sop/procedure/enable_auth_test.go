@@ -91,6 +91,7 @@ func TestEnableAuthWithAnotherRoot(t *testing.T) {
 
 // The users that the files name are created, and get the permissions that they lack.
 func TestEnableAuthWithClients(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		prepare func(g *fake.Rig)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -103,6 +104,7 @@ func (s shop) requireNoPrimaryForAWhile() {
 func givingUp(n int) string { return safeguard.OnHost(safeguard.PostgresLeader, shopHosts[n]) }
 
 func TestTagsProtectARepair(t *testing.T) {
+	testenv.Slow(t)
 	onShop(t, "the replicas serve all the time, and their files stay as they were", func(s shop) {
 		const tags = "tags:\n  nofailover: false  # never on this one\n"
 		replica := s.machine(1)
@@ -154,6 +156,7 @@ func TestTagsProtectARepair(t *testing.T) {
 }
 
 func TestAFenceIsNeverForgotten(t *testing.T) {
+	testenv.Slow(t)
 	onShop(t, "etcd does not start", func(s shop) {
 		s.World.Starts = func(*fake.Machine) bool { return false }
 		printed, _ := s.run(startAll)
@@ -222,6 +225,7 @@ func TestAFenceIsNeverForgotten(t *testing.T) {
 }
 
 func TestAHostChangesWhileItIsFenced(t *testing.T) {
+	testenv.Slow(t)
 	onShop(t, "a playbook removes the tag", func(s shop) {
 		text := s.machine(1).Text(config.PatroniPath)
 		s.Must(pauseShop)
@@ -296,6 +300,7 @@ func TestAHostChangesWhileItIsFenced(t *testing.T) {
 }
 
 func TestRowsAreGivenUpOnlyWithConsent(t *testing.T) {
+	testenv.Slow(t)
 	withDeadPrimary := func(name string, test func(s shop)) {
 		onShop(t, name, func(s shop) {
 			s.machine(0).Reach = false
@@ -386,6 +391,7 @@ func TestRowsAreGivenUpOnlyWithConsent(t *testing.T) {
 }
 
 func TestPausePatroniHoldsInAnyOrderOfBooting(t *testing.T) {
+	testenv.Slow(t)
 	onShop(t, "only the primary's host is off", func(s shop) {
 		s.machine(0).Reach = false
 		s.Must(pauseShop)
@@ -416,6 +422,7 @@ func TestPausePatroniHoldsInAnyOrderOfBooting(t *testing.T) {
 }
 
 func TestAnExcludedInstanceStaysFenced(t *testing.T) {
+	testenv.Slow(t)
 	diverged := func(name string, test func(s shop, excluded *fake.Machine)) {
 		onShop(t, name, func(s shop) {
 			s.machine(1).Patroni.OtherRecords = true
@@ -474,6 +481,7 @@ func TestAnExcludedInstanceStaysFenced(t *testing.T) {
 }
 
 func TestAPatroniThatCannotBeFenced(t *testing.T) {
+	testenv.Slow(t)
 	onShop(t, "neither its tag nor its stop works", func(s shop) {
 		s.World.Hazards = func(where, what string) fake.Fault {
 			if where == shopHosts[1] && (strings.Contains(what, "stop") || strings.Contains(what, "/etc/")) {

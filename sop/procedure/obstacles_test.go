@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -25,6 +26,7 @@ func dropPackets(g *fake.Rig, to string, from ...string) {
 }
 
 func TestFirewallIsFoundBeforeTheFirstChange(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	voters, added, other := fake.Hosts[:3], fake.Hosts[3], fake.Hosts[4]
 	add := procedure.AddMember{Host: added}
@@ -163,6 +165,7 @@ func TestFailedReloadIsOnlyAWarning(t *testing.T) {
 }
 
 func TestEditOfTheOnlyGroupOfTheDatabaseHostsIsExplained(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/runbook"
@@ -79,6 +80,7 @@ func TestSwitchOverAvoidsAReplicaWithOtherRows(t *testing.T) {
 }
 
 func TestSwitchOverIsRefusedBeforeTheFirstChange(t *testing.T) {
+	testenv.Slow(t)
 	for name, row := range map[string]struct {
 		hosts []string
 		setUp func(s *site)
@@ -117,6 +119,7 @@ func TestSwitchOverIsRefusedBeforeTheFirstChange(t *testing.T) {
 }
 
 func TestSwitchOverWaitsForAReplicaThatLags(t *testing.T) {
+	testenv.Slow(t)
 	onDatabase(t, []string{a, b, c}, func(s *site, pg *fake.Postgres) {
 		s.tag(c) // it has every row, and cannot be promoted
 		s.patroni(b).Patroni.Lacks = 100
@@ -146,6 +149,7 @@ func TestSwitchOverThatPatroniGivesUpIsNotRepeated(t *testing.T) {
 }
 
 func TestKilledSwitchOverWaitsForTheNewPrimary(t *testing.T) {
+	testenv.Slow(t)
 	onDatabase(t, []string{a, b}, func(s *site, pg *fake.Postgres) {
 		book := call{list: func(r *runbook.Runbook) {
 			r.SwitchOver(a)
@@ -216,6 +220,7 @@ func TestLaterSwitchOverWaitsForAReplicaThatComesBack(t *testing.T) {
 }
 
 func TestWaiverDoesNotEndASwitchOverWhosePatroniFallsSilent(t *testing.T) {
+	testenv.Slow(t)
 	onDatabase(t, []string{a, b}, func(s *site, _ *fake.Postgres) {
 		s.patroni(b).Patroni.Lacks = 100
 		time.AfterFunc(time.Minute, func() {

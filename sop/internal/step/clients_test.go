@@ -30,6 +30,7 @@ import (
 // Clients are updated after the new member has become a voter, the PostgreSQL replica first.
 // No client is restarted.
 func TestAddMemberWithClients(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithClients(3)
 		before, from := g.ClientFiles(), len(g.World.Sent)
@@ -484,6 +485,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 // Even a run with an empty plan records and clears pending updates. The previous run may have
 // been killed at its very end, or a person may have edited the file.
 func TestDebtsWithNothingToDo(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		debts := g.Operator().Site.StateDir().ReadPendingUpdates
@@ -508,6 +510,7 @@ func TestDebtsWithNothingToDo(t *testing.T) {
 // If a member rejects a client's handshake, the run refuses before any change. A file that
 // cannot be edited automatically is left for manual editing.
 func TestClientsThatCannotFollow(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[1]]
@@ -636,6 +639,7 @@ func TestReloadTellsOfWhatItCannotEdit(t *testing.T) {
 
 // A replica that was already on an old timeline before the reload does not stop the run.
 func TestReplicaOnAnOldTimeline(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3).Timeline = 2
 		g.World.Machines[fake.PgHosts[1]].Patroni.Behind = 1
@@ -658,6 +662,7 @@ func TestEnvironmentWithoutEndpoints(t *testing.T) {
 // Without a PostgreSQL leader the run refuses, because it could not check whether it did
 // harm.
 func TestLeaderlessPostgres(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3).Leader = ""
 		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "postgres-sound")
@@ -669,6 +674,7 @@ func TestLeaderlessPostgres(t *testing.T) {
 // If a restart is needed, vip-manager version 1 is refused, and the refusal names the version.
 // A vip-manager that reports no version is accepted only on the host that holds the VIP.
 func TestVIPManagerVersions(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.SpentList()
 		for _, h := range fake.PgHosts {
@@ -700,6 +706,7 @@ func TestVIPManagerVersions(t *testing.T) {
 // reloadConfig restores the VIP of a vip-manager that lost it because all its endpoints are
 // dead.
 func TestBlindVIPManagerIsRepaired(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		dead := []string{"https://10.10.10.18:2379", "https://10.10.10.19:2379"}
@@ -720,6 +727,7 @@ func TestBlindVIPManagerIsRepaired(t *testing.T) {
 }
 
 func TestReloadOnlyKinds(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.SpentList()
 		m := g.World.Machines[fake.PgHosts[0]]

@@ -108,6 +108,7 @@ func TestHungLoopIsNotBlamedOnEtcd(t *testing.T) {
 }
 
 func TestRestartOfPatroniProtectsThePrimary(t *testing.T) {
+	testenv.Slow(t)
 	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		c.touch(primary, config.PatroniPath)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -13,6 +14,7 @@ import (
 
 // The fake replica has received WAL up to 5000 (0/1388), where the primary is, and has replayed it up to 4000 (0/FA0).
 func TestReplicaThatCannotFollowItsPrimary(t *testing.T) {
+	testenv.Slow(t)
 	const rejected = "LOG:  record with incorrect prev-link 0/21 at 0/FA0\n"
 	notStreaming := []string{`"streaming"`, `""`}
 	ahead := []string{`"replayed_location":4000`, `"replayed_location":6000`}

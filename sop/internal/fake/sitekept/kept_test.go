@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -111,6 +112,7 @@ func tasks() []task {
 }
 
 func TestAProcedureKeepsWhatTheSiteHas(t *testing.T) {
+	testenv.Slow(t)
 	for i, task := range tasks() {
 		for n := range *sites {
 			seed := i*len(layouts) + n // each task begins with other sites
