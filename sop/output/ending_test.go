@@ -107,7 +107,12 @@ func TestEnding(t *testing.T) {
 	on := changed(fake.ClusterView(3, 0, 0))
 	on.View.Wanted.Name = "etcd"
 	on.View.Looks[0].Auth = &view.AuthState{On: true}
-	require.Contains(t, output.Ending{Procedure: procedure.EnableAuth{}, Err: fake.ErrAny, Result: on}.Text(), "NOT safe to walk away: authentication may be enabled")
+	on.View.Taken = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	on.Plan.Stages = []plan.Stage{{Steps: []plan.Step{{ID: plan.StepEnableAuth, Until: func(view.View) error { return nil }}}}}
+	enabling := output.Ending{Procedure: procedure.EnableAuth{}, Err: fake.ErrAny, Result: on}
+	require.NotContains(t, enabling.Text(), "auth disable", "it was on long before this run")
+	enabling.Result.View.Admin.Clients.Asked = on.View.Taken
+	require.Contains(t, enabling.Text(), "NOT safe to walk away: authentication may be enabled")
 
 	down := engine.Result{Plan: fake.Add(h), View: fake.ClusterView(0, 0, 0), Changed: true}
 	down.Plan.NoCluster, down.View.Wanted.Name = true, "etcd"

@@ -23,7 +23,8 @@ func outageTargets() []Target {
 	}, {
 		Name: "pausePatroni", Summary: "keeps a PostgreSQL cluster from promoting a replica during a repair by hand",
 		About: "It works even if no Patroni reaches etcd. If etcd accepts no writes, it fences the instances that may " +
-			"lack rows instead, and fails if the host of one does not answer. `startCluster` undoes both.",
+			"lack rows instead. It blocks a silent host at the members, and fails if that is no complete fence. " +
+			"`startCluster` undoes all of that.",
 		Args:     []Arg{{"SCOPE", "Patroni's name of the PostgreSQL cluster"}},
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill pausePatroni pg-test"},

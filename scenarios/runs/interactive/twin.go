@@ -60,9 +60,9 @@ func (l *LabTwin) Build(ctx context.Context, inventory string, etcds []string) (
 }
 
 // CheckLab refuses a kind of lab from which other users could read the twin's snapshot.
-func (t *LabTwin) CheckLab(kind string) error {
-	if t.twin.Snapshot == "" {
+func (l *LabTwin) CheckLab(kind string) error {
+	if l.twin.Snapshot == "" {
 		return nil
 	}
-	return (&rig.Twin{Captured: t.twin}).CheckMayHaveRealData(kind)
+	return (&rig.Twin{Captured: l.twin}).CheckMayHaveRealData(kind)
 }

@@ -837,7 +837,7 @@ var topics = []struct {
 		Name: "patroni-paused",
 		Checks: "refuses `stopCluster` unless every Patroni has reported the pause, or is known to be stopped. " +
 			"It refuses `pausePatroni`, or a repair of etcd, if a running Patroni could promote the wrong instance and cannot " +
-			"be fenced. Without a quorum, `pausePatroni` also fails if the host of a replica does not answer. " +
+			"be fenced. Without a quorum, `pausePatroni` also fails if the host of a replica does not answer, and cannot be blocked at the members. " +
 			"With a waiver for its host, a repair neither fences nor starts that Patroni",
 		Risk: "a Patroni that is neither paused nor fenced may promote a replica that lacks rows. " +
 			"It also restarts its primary as a replica when etcd stops",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -20,6 +21,7 @@ type explanation struct {
 var explanations = []explanation{
 	{mayBeDueToRun, waitForRun},
 	{isStoppedByRunbook, dropAdvice},
+	{isDueToBlock, dropAdvice},
 	{isDueToMember, blameMember},
 	{isDueToOldKeys, dropAdvice},
 	{isSymptom, dropAdvice},
@@ -72,6 +74,15 @@ func explanationOf(v view.View, all []Diagnosed, effect int) (e explanation, p p
 func (p pair) rootID() string { return cmp.Or(p.cause.Depends.On, p.cause.Rule.ID) }
 
 func mayBeDueToRun(p pair) bool { return p.cause.Rule.ID == runInProgress && p.effect.needsAction() }
+
+// isDueToBlock is about a host that a repair keeps from etcd. Its member and its clients fail for that reason.
+func isDueToBlock(p pair) bool {
+	if p.cause.Rule.ID != "postgres-fenced" || p.cause.Host != p.effect.Host {
+		return false
+	}
+	isSymptom := slices.Contains(lockouts, p.effect.Rule.ID) || p.effect.Rule.ID == "member-unresponsive"
+	return isSymptom && slices.Contains(recovery.BlockedHosts(view.Blocks(p.view)), p.cause.Host)
+}
 
 // isDueToOldKeys is about a cluster in which no instance can lead. If one has the database of the keys, the
 // other diagnoses keep their advice: it may repair the cluster without a loss.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -37,6 +38,7 @@ func pigstySite(check clientCheck, logins bool) site {
 }
 
 func TestAnInterruptedRebuildKeepsItToo(t *testing.T) {
+	testenv.Slow(t)
 	s := pigstySite(noCertificate, true)
 	s.OwnTuning = map[string]string{"log-level": "debug"}
 	for _, step := range []plan.StepID{plan.StepRemoveConfig, plan.StepForgetClusterID, plan.StepWriteConfig, plan.StepSetStateExisting} {
@@ -60,6 +62,7 @@ func TestAnInterruptedRebuildKeepsItToo(t *testing.T) {
 }
 
 func TestTheInventoryOverridesInARebuild(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, pigstySite(ownCA, false), func(g *fake.Rig) {
 		want := settingsOf(g, members)
 		g.Ask("etcd_election_timeout: 4000")
@@ -72,6 +75,7 @@ func TestTheInventoryOverridesInARebuild(t *testing.T) {
 }
 
 func TestARebuildLocksNoClientOut(t *testing.T) {
+	testenv.Slow(t)
 	const otherCA = "/etc/etcd/other.crt"
 	for name, c := range map[string]struct {
 		check     clientCheck
@@ -100,6 +104,7 @@ func TestARebuildLocksNoClientOut(t *testing.T) {
 }
 
 func TestARebuildNeedsRootsPasswordOrConsent(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
 		g.WipeData(members...)
 		require.Contains(g.T, g.Refusal(g.Operator(), rebuild(g), safeguard.RootPassword).Hint.String(), "-auth=false")
@@ -111,6 +116,7 @@ func TestARebuildNeedsRootsPasswordOrConsent(t *testing.T) {
 }
 
 func TestARebuildFindsRootsPasswordOnTheMembers(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
 		g.WipeData(members...)
 		op := g.Operator()
@@ -125,6 +131,7 @@ func TestARebuildFindsRootsPasswordOnTheMembers(t *testing.T) {
 }
 
 func TestAnotherAdminHostFinishesARebuildWithAuthentication(t *testing.T) {
+	testenv.Slow(t)
 	for _, step := range []plan.StepID{plan.StepWriteConfig, plan.StepRestoreData, plan.StepStart, plan.StepSetStateExisting} {
 		t.Run(string(step), func(t *testing.T) {
 			onSite(t, pigstySite(ownCA, true), func(g *fake.Rig) {
@@ -150,6 +157,7 @@ func TestAnotherAdminHostFinishesARebuildWithAuthentication(t *testing.T) {
 }
 
 func TestARebuildAfterTheLossOfTheCA(t *testing.T) {
+	testenv.Slow(t)
 	s := pigstySite(ownCA, false)
 	s.PeerPair = false
 	onSite(t, s, func(g *fake.Rig) {
@@ -165,6 +173,7 @@ func TestARebuildAfterTheLossOfTheCA(t *testing.T) {
 }
 
 func TestARebuildInPigstysLayoutAdmitsTheSameCallers(t *testing.T) {
+	testenv.Slow(t)
 	s := pigstySite(twoCAs, false)
 	s.Layout = layouts[1]
 	onSite(t, s, func(g *fake.Rig) {
@@ -177,6 +186,7 @@ func TestARebuildInPigstysLayoutAdmitsTheSameCallers(t *testing.T) {
 }
 
 func TestOnlyRootsKeyIsGivenToEtcd(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, pigstySite(ownCA, false), func(g *fake.Rig) {
 		add, m := procedure.AddMember{Host: fake.Hosts[3]}, g.World.Machines[fake.Hosts[3]]
 		lay(m, config.ServerKeyPath, access{"root", "postgres", 0o640}, []byte("PostgreSQL's"))
@@ -191,6 +201,7 @@ func TestOnlyRootsKeyIsGivenToEtcd(t *testing.T) {
 }
 
 func TestARenewalNamesTheOtherUsersOfACertificate(t *testing.T) {
+	testenv.Slow(t)
 	s := pigstySite(ownCA, false)
 	s.Key = access{"root", sharedGroup, 0o640}
 	onSite(t, s, func(g *fake.Rig) {
