@@ -411,7 +411,7 @@ func TestStopClusterWaitsForEveryPatroni(t *testing.T) {
 	t.Run("of a cluster that the inventory lacks", func(t *testing.T) {
 		onSite(t, func(s site) {
 			s.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-test": fake.PgHosts}))
-			s.Refusal(s.Operator(), stopCluster, safeguard.PatroniPaused)
+			s.Refusal(s.Operator(), stopCluster, safeguard.PostgresListed)
 		})
 	})
 	t.Run("without a quorum", func(t *testing.T) {

@@ -53,7 +53,7 @@ func requireServesAt(g *fake.Rig, hosts ...string) {
 	for i, h := range hosts {
 		name := fmt.Sprint("etcd-", i+1)
 		require.Contains(g.T, g.Roles(), h+" "+name+" voter")
-		require.Contains(g.T, g.World.Machines[fake.PgHosts[0]].Patroni.Read, h+":2379")
+		require.Contains(g.T, g.Content(fake.PgHosts[0], config.PatroniPath), h+":2379")
 		require.Contains(g.T, g.Content(fake.InfraHost, "/infra/targets/etcd/"+name+".yml"), h+":2379")
 	}
 }

@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -68,6 +69,9 @@ func TestRandomPairsOfInventories(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				s := &site{Rig: g, mayCreate: true}
 				s.Runs("3.6.16")
+				for _, m := range s.World.Machines { // a cluster with authentication is made with etcdutl
+					m.Programs[fake.UtilityPath] = cmp.Or(first.version, "3.6.16")
+				}
 				s.wantsAll(first)
 				s.mustApply(s.review())
 				s.Settle()
@@ -128,7 +132,7 @@ func (s *site) requireIs(w wish) {
 	}
 	if w.password != "" {
 		require.True(s.T, s.Etcd().Auth)
-		require.Equal(s.T, w.password, s.Etcd().Users[view.RootName].Password)
+		require.True(s.T, s.Etcd().Users[view.RootName].Accepts(w.password))
 	}
 	require.Empty(s.T, s.dryRun().differences)
 }

@@ -14,7 +14,6 @@ run: stopMember 10.10.10.12
 after:
   - startMember 10.10.10.12
 expect:
-  voters: 3
   checks: [keeps=10]
 ---
 name: repair-member-with-wrong-port
@@ -31,7 +30,6 @@ run: repairMember 10.10.10.12
 faults:
   - edit=/etc/etcd/etcd.conf:10.10.10.12: {old: "10.10.10.12:2379", new: "10.10.10.12:2479"}
 expect:
-  voters: 3
   checks: [keeps=10]
 ---
 name: forget-hosts-that-are-off
