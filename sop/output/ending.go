@@ -407,9 +407,8 @@ func (o Ending) needsOnlyRemedies() bool {
 // locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {
 	a := view.ReportedAuth(o.Result.View)
-	enables := func(s plan.Step) bool { return s.ID == plan.StepEnableAuth }
 	mayBeOn := a == nil || a.On
-	return mayBeOn && step.HasJustEnabledAuth(o.Result.View) && slices.ContainsFunc(o.Result.Plan.Steps(), enables)
+	return plan.TraitsOf(o.Procedure).EnablesAuth && mayBeOn && step.HasJustEnabledAuth(o.Result.View)
 }
 
 // observed reports whether the run got as far as observing the cluster.

@@ -108,7 +108,6 @@ func TestEnding(t *testing.T) {
 	on.View.Wanted.Name = "etcd"
 	on.View.Looks[0].Auth = &view.AuthState{On: true}
 	on.View.Taken = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	on.Plan.Stages = []plan.Stage{{Steps: []plan.Step{{ID: plan.StepEnableAuth, Until: func(view.View) error { return nil }}}}}
 	enabling := output.Ending{Procedure: procedure.EnableAuth{}, Err: fake.ErrAny, Result: on}
 	require.NotContains(t, enabling.Text(), "auth disable", "it was on long before this run")
 	enabling.Result.View.Admin.Clients.Asked = on.View.Taken

@@ -53,7 +53,7 @@ func TestASilentReplicaIsBlockedAtTheMembers(t *testing.T) {
 		s.machine(2).PowerOn()
 		s.requireNoPrimaryForAWhile()
 		require.Regexp(s.T, "instance of shop on "+shopHosts[2]+" at the members.*postgres-fenced", s.status())
-		require.Contains(s.T, s.status(), "Repair postgres-fenced first", "its Patroni cannot connect because of the block")
+		require.Contains(s.T, s.status(), "Needs action: postgres-fenced; then", "its Patroni cannot connect because of the block")
 		s.MustAs(s.newAdminHost(), startCluster)
 		s.requireBackWithoutFences()
 		require.Empty(s.T, s.blockFiles())

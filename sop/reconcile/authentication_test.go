@@ -122,3 +122,16 @@ func TestPasswordThatCannotBeResolved(t *testing.T) {
 		s.mustRefuse("inventory-sound", "pg_etcd_password", "cannot be resolved")
 	})
 }
+
+func TestUnreviewedPasswordIsRefusedBeforeAnyChange(t *testing.T) {
+	testenv.Slow(t)
+	onSite(t, "beside a new member", func(s *site) {
+		s.wants(members(1, 2, 3), "etcd_root_password: first")
+		s.mustApply(s.review())
+		s.wants(members(1, 2, 3, 4), "etcd_root_password: second")
+		before := s.Fingerprint()
+		_, err := s.apply("")
+		require.ErrorContains(s.T, err, "the password of etcd's user root is replaced")
+		require.Equal(s.T, before, s.Fingerprint())
+	})
+}

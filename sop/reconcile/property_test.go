@@ -92,7 +92,9 @@ func TestRandomPairsOfInventories(t *testing.T) {
 // applyOrRefuse checks at each record of the journal that a majority of the voters runs.
 func (s *site) applyOrRefuse() (isReached bool) {
 	before, inventory := s.Fingerprint(), s.Read()
+	hash := s.dryRun().hash // it is empty for a plan that is refused
 	op, p := s.prepare()
+	op.Runner.Expect = hash
 	var lost error
 	op.On = func(r journal.Record) {
 		cluster := s.Etcd()

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/reconcile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -82,6 +83,8 @@ func (a *application) Outline(rechecked plan.Plan, v view.View) plan.Plan {
 		stage := laterStage(unplannedID, line)
 		if a.list.steps[i].isFinished() {
 			stage.Steps[0].Until = plan.All()
+		} else if a.review.Changes[i].Kind == reconcile.Passwords { // its own refusal would come after other changes
+			plan.AgreeToPasswords(&pl, procedure.ChangedPasswords(v))
 		}
 		f := a.planned[a.review.Changes[i].Kind]
 		stage.Steps[0].Activates.Values = []string{a.review.Inventory, reconcile.PlanDigest(f.plan, f.view)}
