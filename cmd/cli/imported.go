@@ -112,12 +112,24 @@ func checkOptionsPassed(request command.Request, typed []string) error {
 	inventory := cmp.Or(request.Inventory, os.Getenv(envInventory))
 	for _, c := range request.Calls {
 		if option := command.LostOption(c, inventory, typed[firstTarget(typed):]); option != "" {
-			return fmt.Errorf("%s was not run, because Mage does not pass %s to it.\n"+
-				"Call %[1]s itself, as the first and only target. Or give your function a parameter for %[2]s, "+
-				"and pass the option to each targets.Run", c.Target, option)
+			return fmt.Errorf("%s was not run, because Mage does not pass %s to it.\n%s", c.Target, option, adviceForLostOption(c, option))
 		}
 	}
 	return nil
+}
+
+func adviceForLostOption(c command.Call, option string) string {
+	switch strings.TrimLeft(option, "-") {
+	case "h", "help":
+		return "For the help of your function, run mage -h FUNCTION"
+	case "i", "inventory-file":
+		return "For your own function, choose the inventory with INVENTORY=FILE"
+	}
+	if _, isOurs := command.FindFlag(target.Named(c.Target), option); !isOurs {
+		return "Call " + c.Target + " itself, as the first and only target; for a dry run, add -plan"
+	}
+	return fmt.Sprintf("Call %s itself, as the first and only target. Or give your function a parameter for %s, "+
+		"and pass the option to each targets.Run", c.Target, option)
 }
 
 // runChild runs a command line in a child process. called is how advice names the program.

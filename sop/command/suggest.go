@@ -27,6 +27,8 @@ var foreignCommands = map[string]string{
 	"snapshot list":    "status",
 	"snapshot ls":      "status",
 	"snapshot status":  "snapshot FILE -prove",
+	"get":              "status",
+	"describe":         "status",
 	"plan":             "apply -plan",
 	"diff":             "apply -plan",
 	"switchover":       "moveLeader",
@@ -42,6 +44,7 @@ var foreignCommands = map[string]string{
 var foreignRemarks = map[string]string{
 	"snapshot list": ", which shows the newest backup, or list the backups' directory with ls",
 	"snapshot ls":   ", which shows the newest backup, or list the backups' directory with ls",
+	"get":           " for the members, or clientEnv and etcdctl for keys",
 	"plan":          ", or add -plan to a procedure",
 	"diff":          ", which compares the inventory with the cluster",
 	"switchover":    " for etcd's leader, or patronictl switchover for PostgreSQL's primary",
@@ -123,6 +126,12 @@ func foreignOption(t target.Target, name string) string {
 		return "use -confirm=CODE, with the code that -plan -sudo prints"
 	case is("force") && has(t, "waive"):
 		return "skip a safeguard by its name, with -waive=NAME -reason=TEXT"
+	case is("b", "become") && has(t, "sudo"):
+		return "a run that changes something uses sudo by itself; for one that only reads, use -sudo"
+	case is("e", "extra-vars") && t.Site:
+		return "set the variable in the inventory"
+	case is("limit", "context") && t.Site:
+		return "a command works on one whole etcd group, which CLUSTER=GROUP selects; " + inventoryAdvice
 	case is("K") && has(t, "askBecomePass"):
 		return "use -askBecomePass"
 	case is("v", "vv", "vvv", "debug") && has(t, "verbose"):
