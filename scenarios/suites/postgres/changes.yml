@@ -92,7 +92,7 @@ before:
   - do: crash:10.10.10.10+end
   - do: crash:10.10.10.11+end
   - do: wait=8s
-run: pausePatroni pg-test
+run: pausePatroni pg-lab
 after:
   - startCluster
 expect:
