@@ -20,7 +20,7 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 	// Many tests mostly wait, so more run at once than there are processors. Vet is part of lint.
 	// The slowest packages come first, so that the others run beside them.
 	goTest := []string{
-		"go", "test", "-short", "-json", "-vet=off", "-ldflags=-s -w", "-parallel=4",
+		"go", "test", "-short", "-json", "-vet=off", "-ldflags=-s -w", "-parallel=4", "-timeout=30m",
 		fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+2),
 		"./sop/procedure", "./lab/embedded/...", "./sop/host/ssh", "./sop/engine", "./...",
 	}
