@@ -17,7 +17,7 @@ import (
 )
 
 // ReadRoster returns v with a new view.Roster. It asks the newest member that answers.
-// In an outage that may fail: nobody can log in, and a member that is corrupt or has just started serves no key. It
+// In an outage that may fail: logins need a quorum, and a member that is corrupt or has just started serves no key. It
 // then reads a member's database file.
 func (s *Observer) ReadRoster(ctx context.Context, v view.View) view.View {
 	scopes, err := s.rosterOfMember(ctx, v)

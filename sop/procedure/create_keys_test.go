@@ -8,13 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 )
 
 func TestGitTakesNoKeyThatCreateClusterHasMade(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed")
-	}
+	testenv.NeedPrograms(t, "git")
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Must(g.Create())
 		add := exec.Command("sh", "-c", "git init -q && git add -A && git ls-files")

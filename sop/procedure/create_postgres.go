@@ -24,7 +24,7 @@ func emptyData(v view.View, token string, access logins.Decision, replacesCluste
 	seed, hasScopes := d.recordedSeed(v), len(recovery.Scopes(v, view.Saved{})) > 0
 	lacksEtcdutl := func(h string) bool { return version.Etcd(v.HostOrZero(h).Facts.Etcd.Version).Lacks(version.HasEtcdutl) }
 	if !access.IsOn() && slices.ContainsFunc(guard.ReachableHostNames(v), lacksEtcdutl) {
-		d.access.ChangesData = false // users that nobody is asked for are no reason to refuse etcd 3.4
+		d.access.ChangesData = false // with authentication off, the old users are no reason to refuse etcd 3.4
 	}
 	if seed == nil && !hasScopes && !d.access.ChangesData {
 		return d

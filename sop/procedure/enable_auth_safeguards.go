@@ -67,7 +67,10 @@ func loginSafeguards(v view.View) []plan.Safeguard {
 func checkHasOneLogin(v view.View, c plan.ClientCredentials) error {
 	facts := v.HostOrZero(c.Host).Facts
 	variable := c.Client.OtherLoginVariable(facts, c.User, c.Password)
-	if variable == "" || authIsEnabled(v) == nil || c.Client.Patroni(facts).HasOldLoginVariables(facts) { // see clients-told
+	if variable == "" || authIsEnabled(v) == nil {
+		return nil
+	}
+	if c.Client.Patroni(facts).HasOldLoginVariables(facts) { // the safeguard clients-told reports that
 		return nil
 	}
 	return &plan.Refusal{

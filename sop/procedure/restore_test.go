@@ -309,7 +309,7 @@ func TestRestoreRefusals(t *testing.T) {
 		"no room":                           {"disk", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Free = 100 << 20 }, nil},
 		"of another cluster":                {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID = 0xbad }},
 		"nothing known of it":               {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID, p.Snapshot.PeerURLs = 0, nil }},
-		"nobody consents":                   {"consent", nil, nil},
+		"consent is missing":                {"consent", nil, nil},
 		"authentication without a password": {"root-password", nil, func(p *procedure.Restore) { p.Auth = new(true) }},
 		"an old etcdutl": {"etcdutl", func(g *fake.Rig) {
 			for _, h := range fake.Hosts[:3] {

@@ -77,7 +77,7 @@ func (d *Decision) grantRole(name string) {
 // grantKeys gives a user access to the keys of its clients. It leaves a role alone that other users have.
 func (d *Decision) grantKeys(a account) {
 	writersFirst := slices.SortedStableFunc(slices.Values(a.clients), func(x, y plan.ClientCredentials) int {
-		return compareFlags(y.Writes, x.Writes)
+		return view.CompareBools(y.Writes, x.Writes)
 	})
 	for _, c := range writersFirst {
 		if c.Prefix == "" || MayAccess(stateOf(d.Stored), a.user, c.Prefix, c.Writes) {

@@ -58,7 +58,7 @@ func (d Decision) missing(users []string) []string {
 	})
 }
 
-// usersWithOldPasswords returns the users whose present password nobody knows.
+// usersWithOldPasswords returns the users whose current password is unknown.
 func (d Decision) usersWithOldPasswords(v view.View, from source) []string {
 	if from.isCurrent {
 		return nil

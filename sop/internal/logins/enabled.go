@@ -63,7 +63,7 @@ func describeFile(c plan.ClientCredentials) string { return c.Path + " on " + c.
 func refuseToGuess(signs string) *plan.Refusal {
 	return refuseAuth("no member's data shows whether authentication was on; "+signs,
 		"your decision",
-		advice.Say("add -auth=true, or -auth=false for a cluster that asks nobody for a login"))
+		advice.Say("add -auth=true, or -auth=false for a cluster without authentication"))
 }
 
 func refuseAuth(found, needed string, hint advice.Text) *plan.Refusal {

@@ -193,22 +193,11 @@ func (f *former) choose(own []source, isOneHistory bool) {
 	f.newest = slices.MaxFunc(own, func(a, b source) int {
 		byHistory := 0
 		if !isOneHistory {
-			byHistory = cmp.Or(compareFlags(!isForced(a), !isForced(b)), compareFlags(a.On, b.On))
+			byHistory = cmp.Or(view.CompareBools(!isForced(a), !isForced(b)), view.CompareBools(a.On, b.On))
 		}
-		return cmp.Or(byHistory, cmp.Compare(a.Revision, b.Revision), compareFlags(a.isCurrent, b.isCurrent))
+		return cmp.Or(byHistory, cmp.Compare(a.Revision, b.Revision), view.CompareBools(a.isCurrent, b.isCurrent))
 	})
 	f.isOnInRival = slices.ContainsFunc(own, func(s source) bool {
 		return s.On && (!isOneHistory || s.Revision == f.newest.Revision)
 	})
-}
-
-// compareFlags sorts false before true.
-func compareFlags(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
 }

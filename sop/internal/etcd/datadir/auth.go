@@ -66,7 +66,7 @@ func (u Users) Accepts(name, password string) bool {
 	return isAccepted
 }
 
-// IsUnused reports whether nobody has ever changed a user, a role or authentication.
+// IsUnused reports whether the users, the roles and authentication have never been changed.
 func (a Auth) IsUnused() bool { return !a.On && a.Revision <= 1 && len(a.Users) == 0 }
 
 // Clone returns a copy whose maps exist and can be changed. The slices in them are shared.

@@ -35,6 +35,6 @@ func TestConflictOfHistories(t *testing.T) {
 	row("it has followed a later one", files{2: early, 3: late + next}, 3, files{2: late, 3: late + next}, 3, 2)
 	row("they come from other timelines", files{3: late}, 3, files{3: late + next}, 3, 3)
 	row("it has not reached that timeline", files{2: early}, 1, files{2: late}, 2, 0)
-	row("nobody is on that timeline", files{2: early, 3: late}, 3, files{2: late, 3: late}, 3, 0)
+	row("neither instance is on that timeline", files{2: early, 3: late}, 3, files{2: late, 3: late}, 3, 0)
 	row("its file is still empty", files{2: ""}, 2, files{2: late}, 2, 0)
 }
