@@ -106,6 +106,24 @@ func TestClusterFromStartToCleanup(t *testing.T) {
 	require.Error(t, err, "the endpoint is closed")
 }
 
+// A service that discovers members is outside of the lab, where the inventory's addresses are production's.
+func TestMemberListOfATwinWithoutTLSHasNoRealAddress(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := etcdtest.Start(t, etcdtest.WithStart(func(s *scenario.Start) { s.Layout = "percona" }))
+	plain, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints()})
+	require.NoError(t, err)
+	defer plain.Close()
+	list, err := plain.MemberList(t.Context())
+	require.NoError(t, err)
+	require.Len(t, list.Members, 3)
+	for _, m := range list.Members {
+		require.NotContains(t, strings.Join(m.ClientURLs, ","), "10.10.10.")
+	}
+	_, err = c.Run(t.Context(), "restart", "-soak=0s")
+	require.NoError(t, err)
+}
+
 func TestBadOptionsFailTheTest(t *testing.T) {
 	t.Parallel()
 	twin := etcdtest.WithInventory("_examples/testdata/pigsty.yml")

@@ -129,6 +129,10 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 		}
 		defer reservation.Close()
 		role, attr, inherited = guardRole, &syscall.SysProcAttr{Setsid: true}, append(inherited, reservation)
+	} else if s.Renumber {
+		if err := c.renumber(s.Inventory); err != nil {
+			return nil, err
+		}
 	}
 	if c.Disks {
 		c.DataDir = cmp.Or(s.DataDir, config.DefaultDataDir)

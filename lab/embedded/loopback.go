@@ -11,7 +11,7 @@ import (
 const LoopbackLimits = "loopback lab (no namespaces): hosts have 127.x addresses, and network and disk faults are not available; lab:doctor says more"
 
 // Here returns a text with the lab's addresses in place of those of the inventory that
-// the lab was made from. Only a loopback lab has addresses of its own.
+// the lab was made from. Only a loopback lab and a renumbered one have addresses of their own.
 func (i Info) Here(text string) string {
 	return string(address.Replace([]byte(text), i.translate))
 }

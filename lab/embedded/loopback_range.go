@@ -30,24 +30,19 @@ func localOf(a netip.Addr) netip.Addr {
 	return netip.AddrFrom4(b)
 }
 
+// unroutedRange is reserved for benchmarks (RFC 2544). Container labs have its other half.
+var unroutedRange = netip.MustParsePrefix("198.18.0.0/17")
+
 // moveToLoopback gives the hosts of a labConfig addresses in a range that no other lab has.
 // The range is reserved for as long as any process has the returned file open.
 func (c *labConfig) moveToLoopback(content []byte) (*os.File, error) {
 	i := &c.Info
-	note := func(a netip.Addr) (netip.Addr, bool) {
-		isMask := a.As4()[0] == 255
-		if p := netip.PrefixFrom(a, 24).Masked(); !a.IsLoopback() && !a.IsUnspecified() && !isMask && !slices.Contains(i.Networks, p) {
-			i.Networks = append(i.Networks, p)
-		}
-		return a, false
-	}
 	for _, n := range c.Nodes {
 		if !n.Addrs[0].Is4() {
 			return nil, fmt.Errorf("host %s has an IPv6 address, which needs a lab with namespaces: lab:doctor says how to allow them", n.Name)
 		}
-		note(n.Addrs[0])
 	}
-	address.Replace(content, note)
+	c.findNetworks(content)
 	if len(i.Networks) > loopbackNetworks {
 		return nil, fmt.Errorf("the inventory has addresses in %d /24 networks, and a loopback lab has room for %d: lab:doctor says how to allow namespaces", len(i.Networks), loopbackNetworks)
 	}
@@ -60,6 +55,42 @@ func (c *labConfig) moveToLoopback(content []byte) (*os.File, error) {
 			return nil, errors.Join(fmt.Errorf("%w: stop that program, or allow namespaces as lab:doctor says", err), reservation.Close())
 		}
 	}
+	c.moveIntoRange()
+	return reservation, nil
+}
+
+// renumber is for Spec.Renumber.
+func (c *labConfig) renumber(content []byte) error {
+	c.findNetworks(content)
+	hasIPv6 := slices.ContainsFunc(c.Nodes, func(n nodeSpec) bool { return !n.Addrs[0].Is4() })
+	if hasIPv6 || len(c.Info.Networks) > loopbackNetworks {
+		return fmt.Errorf("the lab needs other addresses than the inventory's, and can replace only IPv4 addresses in up to %d /24 networks", loopbackNetworks)
+	}
+	c.Info.Range = unroutedRange
+	c.moveIntoRange()
+	return nil
+}
+
+// findNetworks sets Info.Networks, from the nodes and the content of an inventory.
+func (c *labConfig) findNetworks(content []byte) {
+	i := &c.Info
+	note := func(a netip.Addr) (netip.Addr, bool) {
+		isMask := a.As4()[0] == 255
+		if p := netip.PrefixFrom(a, 24).Masked(); !a.IsLoopback() && !a.IsUnspecified() && !isMask && !slices.Contains(i.Networks, p) {
+			i.Networks = append(i.Networks, p)
+		}
+		return a, false
+	}
+	for _, n := range c.Nodes {
+		if n.Addrs[0].Is4() {
+			note(n.Addrs[0])
+		}
+	}
+	address.Replace(content, note)
+}
+
+func (c *labConfig) moveIntoRange() {
+	i := &c.Info
 	for k, n := range c.Nodes {
 		a, _ := i.translate(n.Addrs[0])
 		c.Nodes[k].Name, c.Nodes[k].Addrs = i.Here(n.Name), []netip.Addr{a}
@@ -67,7 +98,6 @@ func (c *labConfig) moveToLoopback(content []byte) (*os.File, error) {
 	for k, h := range i.Hosts {
 		i.Hosts[k] = i.Here(h)
 	}
-	return reservation, nil
 }
 
 // reserveRange sets Range to the first one that is free. Abstract socket names make the

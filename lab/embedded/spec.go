@@ -66,6 +66,9 @@ type Spec struct {
 	// loopback addresses in place of those in Hosts and Inventory (see Info.Here). Link
 	// and Disk return errors.ErrUnsupported, and Disks is ignored.
 	Loopback bool
+	// Renumber gives the hosts of a lab with namespaces other addresses too. A client outside of the lab
+	// that follows the member list then does not reach the hosts of the inventory.
+	Renumber bool
 	// TimerSlack is how late the timers of the lab's processes may fire, so that the kernel can
 	// combine their wake-ups. Zero keeps the setting of this process, usually 50 µs.
 	TimerSlack time.Duration
@@ -84,7 +87,7 @@ type Info struct {
 	UserSpace bool   // the lab has a user namespace of its own
 	Kernel    string // kernel release
 
-	// Loopback is set for a lab without namespaces. Its addresses are in Range, which has
+	// Loopback is set for a lab without namespaces. Its addresses, and those of a renumbered lab, are in Range, which has
 	// a /24 for each of the inventory's Networks, in their order.
 	Loopback bool           `json:",omitempty"`
 	Range    netip.Prefix   `json:",omitzero"`

@@ -160,7 +160,8 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 		Name: name, Seed: spec.Seed, Out: spec.Out, Report: io.Discard, Quiet: quiet,
 		Description: description, Rerun: rerun,
 		Rig: t.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Group: scenario.GroupOf(sc.Start), Seed: p.seed, Crowded: true,
-			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
+			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions,
+			Renumber: spec.handOver != nil && t.ServesPlainText()}),
 		Limits: append(spec.limitsOf(sc), t.Limits...),
 		Phases: p.phases, Ended: p.finish, Postgres: sc.Start.Postgres,
 	})

@@ -15,6 +15,20 @@ func (t *Twin) CheckMayHaveRealData(kind string) error {
 		"these members require no client certificate; use a lab with namespaces (lab:doctor says how), or no snapshot", ErrLab)
 }
 
+// ServesPlainText reports whether a member has a client URL without TLS. No certificate then keeps a client of the
+// twin from using the real member at that address.
+func (t *Twin) ServesPlainText() bool {
+	if t.Captured == nil {
+		return t.Layout.Name != "" && !t.Layout.TLS()
+	}
+	for _, h := range t.Captured.Hosts {
+		if h.Installation != nil && strings.HasPrefix(h.Installation.ClientURL, "http://") {
+			return true
+		}
+	}
+	return false
+}
+
 func (t *Twin) requiresClientCerts() bool {
 	if t.Captured == nil {
 		return t.Layout.Name == "" // Pigsty's members do

@@ -61,6 +61,7 @@ type Spec struct {
 	// Loopback makes an embedded lab without namespaces, whose hosts have other addresses
 	// than the inventory's; see embedded.Spec.
 	Loopback bool
+	Renumber bool // see embedded.Spec
 
 	layout   layout.Layout // zero for none
 	captured *CapturedTwin // nil for none
@@ -104,7 +105,7 @@ func startLab(ctx context.Context, spec Spec) (*Rig, error) {
 		Root: spec.Root, Hosts: hosts, Inventory: spec.Inventory, Seed: spec.Seed,
 		Executable: spec.Executable, Mounts: spec.Mounts, Disks: spec.Disks, DataDir: spec.layout.DataDir,
 		Version: spec.Version, Versions: spec.Versions, Environment: environment, Loopback: spec.Loopback,
-		TimerSlack: slack,
+		Renumber: spec.Renumber, TimerSlack: slack,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the lab: %w", err)

@@ -30,9 +30,10 @@ type runState struct {
 	killPoints    int
 
 	memberChanges
-	failedDonors   map[string]string // see observe.RunState
-	failedAttempts sync.Map          // has the view.Attempts of this call of Do
-	latest         *observe.RunState // of the latest run
+	failedDonors    map[string]string // see observe.RunState
+	formerPasswords map[string]string // likewise
+	failedAttempts  sync.Map          // has the view.Attempts of this call of Do
+	latest          *observe.RunState // of the latest run
 }
 
 func newRunState() *runState {

@@ -26,11 +26,32 @@ func changePassword(ctx context.Context, s *observe.Observer, auth pb.AuthClient
 	if err != nil {
 		return err
 	}
+	if err := recordEndOfLogin(s); err != nil {
+		return err
+	}
 	_, err = auth.UserChangePassword(ctx, &pb.AuthUserChangePasswordRequest{Name: a.User, Password: password})
 	if a.User == view.RootName {
-		s.DropFormerPassword() // also after an error, which may hide a success
+		s.FollowRootPassword() // also after an error, which may hide a success
 	}
 	return rpctypes.Error(err)
+}
+
+func recordEndOfLogin(s *observe.Observer) error {
+	return s.StateDir().UpdateClientRecord(func(r *view.ClientRecord) { r.LoginEnded = s.Now().UTC() })
+}
+
+// A failedPasswordChange is a setback after which the next plan puts a user's former password back.
+type failedPasswordChange struct {
+	error
+	user, former string
+}
+
+func (e failedPasswordChange) Unwrap() error { return e.error }
+
+func (e failedPasswordChange) ruleOut(s *runState) (next string, ok bool) {
+	isFirst := len(s.formerPasswords) == 0
+	s.formerPasswords = map[string]string{e.user: e.former}
+	return "putting the password of " + e.user + " back", isFirst
 }
 
 // addTemporaryUser can be repeated: it leaves what already exists.
@@ -52,8 +73,7 @@ func addTemporaryUser(ctx context.Context, auth pb.AuthClient, a plan.AddTempora
 }
 
 func removeTemporaryUser(ctx context.Context, s *observe.Observer, auth pb.AuthClient, a plan.RemoveTemporaryUser) error {
-	noteTime := func(r *view.ClientRecord) { r.UserRemoved = s.Now().UTC() }
-	if err := s.StateDir().UpdateClientRecord(noteTime); err != nil {
+	if err := recordEndOfLogin(s); err != nil {
 		return err
 	}
 	_, err := auth.UserDelete(ctx, &pb.AuthUserDeleteRequest{Name: a.User})

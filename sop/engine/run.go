@@ -60,6 +60,8 @@ func (r *Runner) newRun(p plan.Procedure) *run {
 func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 	traits := plan.TraitsOf(p)
 	return &observe.RunState{
+		IdentifiesCallers: true,
+
 		TargetVersion:     traits.TargetVersion,
 		Files:             traits.Files,
 		Waived:            r.Waive,
@@ -68,6 +70,7 @@ func (r *Runner) stateFor(p plan.Procedure) *observe.RunState {
 		Restores:          traits.Restores,
 		ReadsPostgresData: traits.PausesPatroni,
 		FailedAttempts:    r.attemptsThatFailed(),
+		FormerPasswords:   r.formerPasswords,
 		FailedDonors:      maps.Clone(r.failedDonors),
 	}
 }

@@ -64,6 +64,11 @@ type Result struct {
 	firstView view.View // before the first plan
 }
 
+// HasEnabledAuth reports whether the run has asked etcd to enable authentication.
+func (r Result) HasEnabledAuth() bool {
+	return r.View.Admin.Clients.Asked.After(r.firstView.Admin.Clients.Asked)
+}
+
 // ErrUndecided means that a change was sent and its outcome is unknown.
 var ErrUndecided = errors.New("undecided")
 
@@ -116,6 +121,7 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 	began := r.Site.Now()
 	defer func() {
 		r.failedAttempts.Clear()
+		r.formerPasswords = nil
 		r.lapses = nil
 	}()
 	var first *run

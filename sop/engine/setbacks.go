@@ -49,6 +49,12 @@ func (failedAttempt) ruleOut(*runState) (next string, ok bool) { return "plannin
 
 // asSetback rules the step out at once, so that one new plan covers the failures of all lanes.
 func (r *run) asSetback(s plan.Step, failed error) error {
+	if user := s.RollsBackPasswordOf; user != "" && !isSetback(failed) {
+		// After a killed run, no file may have it. Patroni then stays paused, which keeps the primary.
+		if former := plan.AccountOf(r.result.firstView, user).FormerPassword(); former != "" {
+			return failedPasswordChange{error: failed, user: user, former: former}
+		}
+	}
 	if !s.HasAlternative {
 		return failed
 	}

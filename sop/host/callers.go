@@ -12,33 +12,63 @@ import (
 // CallersIn parses the kernel's socket tables, /proc/net/tcp and tcp6. It returns the remote
 // addresses that are connected to the given ports, in the format of Facts.Callers.
 func CallersIn(tables string, ports []int) (map[int][]string, error) {
+	connections, err := connectionsIn(tables)
 	var found map[int][]string
-	for line := range strings.Lines(tables) {
-		f := strings.Fields(line)
-		const local, remote, state, established = 1, 2, 3, "01"
-		if len(f) <= state || f[state] != established {
+	for _, c := range connections {
+		port := int(c.here.Port())
+		if !slices.Contains(ports, port) {
 			continue
-		}
-		here, err := socketEnd(f[local])
-		if err != nil {
-			return nil, err
-		}
-		if !slices.Contains(ports, int(here.Port())) {
-			continue
-		}
-		there, err := socketEnd(f[remote])
-		if err != nil {
-			return nil, err
 		}
 		if found == nil {
 			found = map[int][]string{}
 		}
-		found[int(here.Port())] = append(found[int(here.Port())], there.String())
+		found[port] = append(found[port], c.there.String())
 	}
 	for _, all := range found {
 		slices.Sort(all)
 	}
-	return found, nil
+	return found, err
+}
+
+// ClientEndsIn parses the same tables. It returns the local end of each connection to one of some ports, by the inode
+// of its socket.
+func ClientEndsIn(tables string, ports []int) (map[string]string, error) {
+	connections, err := connectionsIn(tables)
+	ends := map[string]string{}
+	for _, c := range connections {
+		if slices.Contains(ports, int(c.there.Port())) {
+			ends[c.inode] = c.here.String()
+		}
+	}
+	return ends, err
+}
+
+type connection struct {
+	here, there netip.AddrPort
+	inode       string
+}
+
+// connectionsIn returns the established connections.
+func connectionsIn(tables string) (all []connection, err error) {
+	for line := range strings.Lines(tables) {
+		f := strings.Fields(line)
+		const local, remote, state, inode, established = 1, 2, 3, 9, "01"
+		if len(f) <= state || f[state] != established {
+			continue
+		}
+		var c connection
+		if c.here, err = socketEnd(f[local]); err != nil {
+			return nil, err
+		}
+		if c.there, err = socketEnd(f[remote]); err != nil {
+			return nil, err
+		}
+		if len(f) > inode {
+			c.inode = f[inode]
+		}
+		all = append(all, c)
+	}
+	return all, nil
 }
 
 // socketEnd parses an address and port in the kernel's format, in which the address consists

@@ -1,6 +1,9 @@
 package host
 
 import (
+	"net"
+	"os"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,4 +31,20 @@ func TestCallers(t *testing.T) {
 
 	_, err = CallersIn("0: 0A0A0A0A:094B nonsense 01\n", []int{2379})
 	require.Error(t, err)
+}
+
+func TestTheOwnerOfAConnectionIsFound(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("NOT TESTED: it needs /proc")
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	require.NoError(t, err)
+	defer client.Close()
+
+	owners, err := SocketOwnersHere(SocketTablesHere(), []int{listener.Addr().(*net.TCPAddr).Port})
+	require.NoError(t, err)
+	require.Equal(t, SocketOwner{PID: os.Getpid(), Program: "host.test", IsEtcdrill: true}, owners[client.LocalAddr().String()])
 }

@@ -120,6 +120,8 @@ type Question struct {
 	Groups  []string `json:",omitempty"` // groups whose existence to check
 	Etcd    string   `json:",omitempty"` // path of the etcd binary whose version to report, usually /usr/bin/etcd
 	Dial    []string `json:",omitempty"` // "address:port" pairs to dial over TCP from the host
+	// ClientsOf are TCP ports, on any host, whose clients on this host to report in Facts.SocketOwners.
+	ClientsOf []int `json:",omitempty"`
 	// Programs are paths of programs whose version to report, as --version prints it.
 	Programs []string `json:",omitempty"`
 	// Package is a package whose installable versions to report.
@@ -254,6 +256,8 @@ type Facts struct {
 	Users   map[string]bool   `json:",omitempty"`
 	Dials   map[string]string `json:",omitempty"` // "" on success, otherwise the error text
 	Etcd    Binary            `json:",omitzero"`
+	// SocketOwners are by the local end of their connection, as "address:port". Other users' processes need root.
+	SocketOwners map[string]SocketOwner `json:",omitempty"`
 	// EtcdPackage is zero if no package would overwrite the binary.
 	EtcdPackage PackagedFile `json:",omitzero"`
 	// MissingGroups are those of Question.Groups that are known not to exist.

@@ -313,7 +313,10 @@ func (v *Inventory) host(at place, x values, used []string) Host {
 			h.Unresolved = append(h.Unresolved, fmt.Sprintf("%s (%s) %s", y.name, v.located(y.at()), y.unresolved.why))
 		}
 	}
-	if x.has(varname.ClientPassword) { // a template that cannot be resolved must not pass for the password
+	if user := x.text(varname.AutobaseUser, ""); user != "" {
+		h.Vars[varname.AutobaseUser] = user
+	}
+	if x.has(x.strongest(varname.ClientPassword)) { // a template that cannot be resolved must not pass for the password
 		h.Vars[varname.ClientPassword] = x.text(varname.ClientPassword, "")
 	}
 	return h

@@ -38,6 +38,9 @@ func (l *linter) checkClientHosts() {
 			l.checkIsResolved(x, name, true)
 		}
 		l.checkIsResolved(x, varname.ClientPassword, false)
+		if y, isSet := x.get(varname.AutobasePassword); isSet && hasTwoClientPasswords(x) {
+			l.found[y.at().finding(Fault, y.name+" differs from "+varname.ClientPassword+" on "+p.Host, "keep only one of them")] = true
+		}
 	}
 	faults := map[place]bool{} // what members and clients share is reported once
 	for f := range l.found {
@@ -61,3 +64,9 @@ func (l *linter) checkClientHosts() {
 }
 
 func isSudo(method string) bool { return method == "sudo" || method == "ansible.builtin.sudo" }
+
+// hasTwoClientPasswords reports whether Pigsty's and autobase's variable are both set, so that one would be ignored.
+func hasTwoClientPasswords(x values) bool {
+	wanted, autobases := x.text(varname.ClientPassword, ""), x.text(varname.AutobasePassword, "")
+	return autobases != "" && autobases != wanted
+}

@@ -45,7 +45,7 @@ func (l *linter) checkValue(x variable, k Variable) {
 			said(Fault, "is not a map", "write one `key: value` for each setting")
 		}
 		return
-	case k.Name == "pg_etcd_password", k.Name == "etcd_member_name" && s.kind == text && s.text == "":
+	case k.Name == "pg_etcd_password", k.Name == "patroni_etcd_password", k.Name == "etcd_member_name" && s.kind == text && s.text == "":
 		return
 	case s.kind == other && s.note != "" && k.check == aSecret:
 		said(Fault, "is too large a number", "put it in quotes")

@@ -121,6 +121,8 @@ var Variables = []Variable{
 	{"pg_vip_enabled", "false", "any", "Pigsty: the PostgreSQL cluster has a virtual IP", anotherBool},
 	{"pg_vip_address", "", "any", "Pigsty: that address, with its mask; vip-manager's file takes precedence, and `status` reports a difference", anyValue},
 	{"pg_etcd_password", "", "any", "password of a PostgreSQL cluster's etcd user, as in Pigsty 4; `enableAuth` gives it to that cluster's Patroni and vip-manager", aSecret},
+	{"patroni_etcd_password", "", "any", "autobase: the same as `pg_etcd_password`", aSecret},
+	{"patroni_etcd_username", "", "any", "autobase: the user that `enableAuth` gives to a client without a login, in place of its scope", anyValue},
 	{"node_data", "/data", "any", "Pigsty: main data directory of a host; templates may refer to it", anyValue},
 	{"prometheus_enabled", "true", "any", "Pigsty until 3.7: Prometheus is in use; not read", anyValue},
 	{"prometheus_sd_dir", "/etc/prometheus/targets", "any", "Pigsty until 3.7: directory of monitoring targets on infra hosts", anyValue},
@@ -142,6 +144,7 @@ var Variables = []Variable{
 // last wins over the others and over the variable, wherever each is set.
 var aliases = map[string][]string{
 	"etcd_data":                    {"etcd_data_dir", "etcd_data"},
+	"pg_etcd_password":             {"patroni_etcd_password", "pg_etcd_password"},
 	"ansible_host":                 {"ansible_ssh_host"},
 	"ansible_user":                 {"ansible_ssh_user"},
 	"ansible_port":                 {"ansible_ssh_port"},

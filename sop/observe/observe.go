@@ -49,6 +49,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	if asksMembers {
 		o.completeMembers(ctx)
 	}
+	s.identifyCallers(ctx, &o.v)
 	s.storeView(&o.v)
 	return s.reobserveIfNeeded(ctx, o.v, scope)
 }
@@ -65,6 +66,7 @@ func (s *Observer) newView() view.View {
 		ReadsPostgresData: s.run.ReadsPostgresData,
 		OnlyRepairs:       s.run.OnlyRepairs,
 		FailedAttempts:    s.run.FailedAttempts,
+		FormerPasswords:   s.run.FormerPasswords,
 		BadDonors:         s.run.FailedDonors,
 		Survey:            s.survey.Load(),
 		DisabledRules:     s.rulesOff,

@@ -38,6 +38,7 @@ type caches struct {
 	plainSnapshot snapshotfile.PlainCopy
 	rulesOff      view.DataRuleSet // always empty in the product, which has no way to set it; see fake.DisableRules
 
+	callerOwners callerOwners
 	silences     silences
 	connectHolds []func() // release what Connect holds of silences; guarded by mu
 
@@ -61,6 +62,7 @@ func newObserver(c *Site) *Observer {
 		timedOut:     map[string]queryTimeoutRecord{},
 		logCache:     map[string]cachedLog{},
 		programCache: map[string]view.Program{},
+		callerOwners: callerOwners{byMember: map[string]map[string]host.SocketOwner{}},
 	}}
 	s.Connections = &Connections{config: c, liveEndpoints: s.LiveEndpoints, hosts: map[string]host.Host{}}
 	s.hostPlaces = make(parallel.Semaphore, ParallelHosts())

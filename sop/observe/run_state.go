@@ -18,6 +18,10 @@ type RunState struct {
 	TargetVersion  string            // the etcd version that the run upgrades to; empty if there is no upgrade
 	FailedDonors   map[string]string // by host, why no snapshot could be made of the data there
 	Files          []string          // of a user's procedure, which are read on each host
+	// IdentifiesCallers adds HostView.CallerOwners. Only safeguards need them, so status does not pay for them.
+	IdentifiesCallers bool
+	// FormerPasswords are, by user, those that the run puts back after a failed change.
+	FormerPasswords map[string]string
 	// FailedAttempts are the steps with an alternative that have failed in earlier plans.
 	FailedAttempts map[view.Attempt]bool
 	// ReadsPostgresData adds the data directories of PostgreSQL to each observation, and the scopes that a

@@ -73,6 +73,14 @@ func (s *Observer) formerPassword(ctx context.Context, v view.View) (string, err
 	return s.membersPassword(ctx, v)
 }
 
+// FollowRootPassword logs in with the password that root has just been given.
+func (s *Observer) FollowRootPassword() {
+	s.DropFormerPassword()
+	if former := s.run.FormerPasswords[view.RootName]; former != "" {
+		s.logInAsRoot(former)
+	}
+}
+
 // DropFormerPassword returns to the wanted password, once root may have got it.
 func (s *Observer) DropFormerPassword() {
 	s.lock.Lock()

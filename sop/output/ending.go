@@ -408,7 +408,7 @@ func (o Ending) needsOnlyRemedies() bool {
 func (o Ending) locksOut() bool {
 	a := view.ReportedAuth(o.Result.View)
 	mayBeOn := a == nil || a.On
-	return plan.TraitsOf(o.Procedure).EnablesAuth && mayBeOn && step.HasJustEnabledAuth(o.Result.View)
+	return plan.TraitsOf(o.Procedure).EnablesAuth && mayBeOn && o.Result.HasEnabledAuth()
 }
 
 // observed reports whether the run got as far as observing the cluster.

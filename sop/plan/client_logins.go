@@ -86,7 +86,8 @@ func PlannedLogins(v view.View) []ClientCredentials {
 func PlannedLogin(v view.View, c ClientCredentials) ClientCredentials {
 	if LacksLogin(v, c) {
 		c.Password = WantedPassword(v, c)
-		c.User = cmp.Or(c.User, scopeOf(v, c))
+		named, _ := v.Spec(c.Host).Vars[varname.AutobaseUser].(string)
+		c.User = cmp.Or(c.User, named, scopeOf(v, c))
 	}
 	return c
 }

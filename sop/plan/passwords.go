@@ -71,7 +71,7 @@ func WantedPassword(v view.View, c ClientCredentials) string {
 	if PermanentUser(c.User) == view.RootName {
 		return v.WantedRootPassword()
 	}
-	return InventoryPassword(v, c.Host)
+	return cmp.Or(v.FormerPasswords[PermanentUser(c.User)], InventoryPassword(v, c.Host))
 }
 
 // PasswordVariable returns the variable of the inventory that has a user's password.
@@ -142,6 +142,16 @@ func (a Account) DiffersInEtcd(v view.View) bool {
 		return auth.On && v.Admin.HasFormerPassword
 	}
 	return slices.ContainsFunc(a.Clients, a.IsOutdated)
+}
+
+// FormerPassword returns the password that the account is to lose, or "" if no client's file has it any more.
+func (a Account) FormerPassword() string {
+	for _, c := range a.Clients {
+		if c.User == a.User && c.Password != a.Password {
+			return c.Password
+		}
+	}
+	return ""
 }
 
 // IsOutdated reports whether a file has another login than the account's.

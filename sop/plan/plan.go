@@ -137,6 +137,8 @@ type Step struct {
 	IfItFails string
 	// HasAlternative is set if the run plans again after a failure of the step; see HasFailed.
 	HasAlternative bool
+	// RollsBackPasswordOf is the user whose former password the run puts back after a failure of the step.
+	RollsBackPasswordOf string
 
 	// How a dry run and the digest treat it.
 

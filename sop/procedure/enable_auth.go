@@ -46,6 +46,9 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
+	if len(v.FormerPasswords) > 0 {
+		return planPasswordRollback(v), nil
+	}
 	if err := checkAuthAllowsUpgrade(v); err != nil {
 		return plan.Plan{}, err
 	}
@@ -53,7 +56,7 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	postgres := postgresToWatch(v)
 	logins, later := step.GiveClientsLogins(v)
 	passwords := planPasswordChanges(v, loginHosts)
-	enable := []plan.Stage{p.enableAndVerify(postgres)}
+	enable := []plan.Stage{p.enableAndVerify(v, postgres)}
 	last := slices.Concat(enable, passwords.stages) // only a cluster with authentication tests a password
 	if authIsEnabled(v) == nil {
 		last = slices.Concat(passwords.stages, enable)
@@ -100,7 +103,7 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 	}
 	needs = append(needs, loginSafeguards(v)...)
 	if authIsEnabled(v) != nil {
-		needs = append(needs, patronictlLogsIn(), unknownClientsLogIn())
+		needs = append(needs, patronictlLogsIn(), unknownClientsLogIn(v))
 	}
 	needs = append(needs, step.EtcdctlLogsIn(loginHosts...))
 	if isFromInventory := v.WantedRootPassword() == v.Wanted.RootPassword; isFromInventory {
@@ -131,13 +134,17 @@ func setUpLogins(v view.View, hosts []string) plan.Stage {
 	return stage("set up etcdctl's login", step.InParallel(steps)...)
 }
 
-func (p EnableAuth) enableAndVerify(postgres []health.PostgresView) plan.Stage {
+func (p EnableAuth) enableAndVerify(v view.View, postgres []health.PostgresView) plan.Stage {
+	var rollback string // only a run that enables authentication may advise to disable it
+	if authIsEnabled(v) != nil {
+		rollback = "or roll back:" + plan.CommandLine(v, advice.DisableAuth())
+	}
 	steps := []plan.Step{
 		enableAuthStep(append(p.stepSafeguards(clientsHaveCredentials()), clientsLoadedCredentials(), step.EtcdctlLogsIn())),
-		waitForLogins("wait until all clients can log in", plan.All(ownLoginAccepted, clientLoginsAccepted)),
+		waitForLogins("wait until all clients can log in", plan.All(ownLoginAccepted, clientLoginsAccepted(rollback))),
 	}
 	for _, pg := range postgres {
-		steps = append(steps, watchPostgres(pg))
+		steps = append(steps, watchPostgres(pg, rollback))
 	}
 	return stage("enable authentication", steps...)
 }
@@ -152,12 +159,12 @@ func waitForLogins(title string, accepted plan.Condition) plan.Step {
 	}
 }
 
-func watchPostgres(pg health.PostgresView) plan.Step {
+func watchPostgres(pg health.PostgresView, rollback string) plan.Step {
 	return plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "check that " + pg.Name + " keeps running",
 		Host:     pg.Hosts[len(pg.Hosts)-1],
-		Until:    postgresKeepsRunning(pg),
+		Until:    postgresKeepsRunning(pg, rollback),
 		Patience: plan.Settling,
 		Longer:   step.MaxPatroniSilence,
 	}.Reading(fact.OtherHosts(pg.Hosts...))
@@ -221,7 +228,7 @@ func dependentPostgres(v view.View) []health.PostgresView {
 
 // postgresKeepsRunning holds when PostgreSQL keeps running with authentication enabled. A Patroni that is
 // locked out stays the leader until its lease expires, so the check waits that long.
-func postgresKeepsRunning(pg health.PostgresView) plan.Condition {
+func postgresKeepsRunning(pg health.PostgresView, rollback string) plan.Condition {
 	goes := step.PostgresKeepsRunning(pg, nil)
 	return func(v view.View) error {
 		if err := authIsEnabled(v); err != nil {
@@ -231,7 +238,8 @@ func postgresKeepsRunning(pg health.PostgresView) plan.Condition {
 			return fmt.Errorf("checking for %v that Patroni keeps its access to etcd", step.MaxPatroniSilence)
 		}
 		if err := goes(v); err != nil {
-			return fmt.Errorf("%w; if Patroni cannot log in, roll back:%s", err, plan.CommandLine(v, advice.DisableAuth()))
+			return fmt.Errorf("%w; if Patroni cannot log in, correct its login and run:%s%s",
+				err, plan.CommandLine(v, advice.Run(advice.TargetEnableAuth)), rollback)
 		}
 		return nil
 	}
@@ -301,7 +309,11 @@ func ownLoginAccepted(v view.View) error {
 }
 
 // clientLoginsAccepted holds when etcd accepts the user and password of every known client.
-func clientLoginsAccepted(v view.View) error {
+func clientLoginsAccepted(rollback string) plan.Condition {
+	return func(v view.View) error { return checkClientLogins(v, rollback) }
+}
+
+func checkClientLogins(v view.View, rollback string) error {
 	a := view.ReportedAuth(v)
 	if a == nil {
 		return authIsEnabled(v)
@@ -312,9 +324,7 @@ func clientLoginsAccepted(v view.View) error {
 			return fmt.Errorf("the login of user %s from %s on %s has not been tested", c.User, c.Path, c.Host)
 		case problem != "":
 			remedy := "correct the file or the password in etcd:" + plan.CommandLine(v, advice.EtcdctlAsRoot("user", "passwd", c.User))
-			if step.HasJustEnabledAuth(v) {
-				remedy += "or roll back:" + plan.CommandLine(v, advice.DisableAuth())
-			}
+			remedy += rollback
 			return fmt.Errorf("user %s cannot log in with the password in %s on %s: %s; %s", c.User, c.Path, c.Host, problem, remedy)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -45,26 +46,34 @@ func patronictlLogsIn() plan.Safeguard {
 }
 
 // unknownClientsLogIn requires that no unknown client is connected, because its login cannot be checked.
-func unknownClientsLogIn() plan.Safeguard {
-	return refuseUnknownClients("create a user for each of those clients, and restart it with that login")
+func unknownClientsLogIn(v view.View) plan.Safeguard {
+	return refuseUnknownClients(v, "create a user for each of those clients, and restart it with that login")
 }
 
-func refuseUnknownClients(remedy string) plan.Safeguard {
-	return plan.Waivable(plan.Check(safeguard.UnknownClients, func(v view.View) error {
-		hasCheckedClients := func(address string) bool {
-			isAdminHost := func(own string) bool { return view.HostOfURL(own) == address }
-			return slices.ContainsFunc(v.Admin.Connections, isAdminHost) || hasKnownLogin(v, address)
-		}
-		all := describeConnections(v, hasCheckedClients)
+func refuseUnknownClients(v view.View, remedy string) plan.Safeguard {
+	return unknownClients(v, func(v view.View) error {
+		all := describeConnections(v, func(c step.ConnectedClient) bool {
+			return c.IsScraper || (!c.IsForeign() && hasKnownLogin(v, c.Address))
+		})
 		if len(all) == 0 {
 			return nil
 		}
 		return &plan.Refusal{
-			Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
+			Found:  strings.Join(all, "; ") + ", and etcdrill has no record of such a client",
 			Needed: "a manual check of those clients",
 			Hint:   advice.Say(remedy + "; then add -waive=unknown-clients"),
 		}
-	}))
+	})
+}
+
+// unknownClients returns that safeguard. It waits a moment, because a command such as etcdctl ends by itself.
+func unknownClients(v view.View, holds plan.Condition) plan.Safeguard {
+	s := plan.Check(safeguard.UnknownClients, holds)
+	s.WaitsUpTo = plan.Looking
+	for _, m := range v.LivingVoters() {
+		s.OtherHosts = append(s.OtherHosts, v.HostOf(m))
+	}
+	return plan.Waivable(s)
 }
 
 // hasKnownLogin reports whether an address is that of a host on which enableAuth maintains a login.

@@ -172,8 +172,8 @@ func otherFilesWithPassword(v view.View, h view.HostView, a plan.Account) (files
 	return files
 }
 
-func unknownClientsKeepLogin(user string) plan.Safeguard {
-	return refuseUnknownClients("make sure that none of those clients logs in as " + user)
+func unknownClientsKeepLogin(v view.View, user string) plan.Safeguard {
+	return refuseUnknownClients(v, "make sure that none of those clients logs in as "+user)
 }
 
 // RootPasswordApplies refuses a run that cannot log in with the inventory's password, as in a Site without DialAs.

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
@@ -15,9 +16,11 @@ import (
 
 // A password changes in this order, so that both the file and the process of each client always have a valid login:
 //
-//  1. A temporary user gets the user's roles and the new password, and the clients switch to it.
-//  2. The user gets the new password.
+//  1. Patroni is paused. A temporary user gets the user's roles and the new password, and the clients switch to it.
+//  2. The user gets the new password. Once each Patroni has reached etcd after that, it is resumed.
 //  3. The clients switch back, and the temporary user is removed.
+//
+// A Patroni that fails before it is resumed does not follow its file; see planPasswordRollback.
 //
 // etcd and the files show how far a run has come. Root's old password is in etcd.pass until after the second point.
 
@@ -37,6 +40,13 @@ func changedAccounts(v view.View) []plan.Account {
 	return slices.DeleteFunc(plan.Accounts(v), func(a plan.Account) bool {
 		return !needsTemporaryUser(v, a) && !a.DiffersInEtcd(v) && !hasOutdatedFile(v, a)
 	})
+}
+
+// endsPatronisPassword reports whether a step changes a password that a Patroni has.
+func endsPatronisPassword(v view.View, s plan.Step) bool {
+	change, changesPassword := s.Act.(plan.ChangePassword)
+	isPatroni := func(c plan.ClientCredentials) bool { return c.Client.Kind == clients.Patroni }
+	return changesPassword && slices.ContainsFunc(plan.AccountOf(v, change.User).Clients, isPatroni)
 }
 
 // needsTemporaryUser reports whether the clients have to switch to a temporary user, or back from one.
@@ -93,17 +103,21 @@ func (all *passwordChanges) addStage(title string, steps []plan.Step) {
 
 // changeInEtcd returns the steps of the change, and those that have to come before it.
 func (all *passwordChanges) changeInEtcd(v view.View, a plan.Account, loginHosts []string) (before, steps []plan.Step) {
-	all.needs = append(all.needs, noOtherFileHasPassword(a.User), unknownClientsKeepLogin(a.User))
+	all.needs = append(all.needs, noOtherFileHasPassword(a.User), unknownClientsKeepLogin(v, a.User))
 	change := authChange(plan.StepChangePassword, plan.ChangePassword{User: a.User}, step.HasWantedPassword(a.User))
+	var after []plan.Step
 	if len(a.Clients) > 0 {
 		add := plan.AddTemporaryUser{User: a.NextTemporaryUser(v)}
 		away := step.LoginSwitch{Clients: a.Clients, User: add.User}
+		pause, resume := away.Pause(v)
+		before = pause
+		after = append(rollingBack(a.User, away.Checks(v, step.HasWantedPassword(a.User))), resume...)
 		isAdded := func(v view.View) error { return hasUser(add.User, add.Roles(v)...)(v) }
 		before = append(before, authChange(plan.StepAddTemporaryUser, add, plan.All(isAdded, step.HasWantedPassword(add.User))))
-		before = append(before, all.switchLogins(v, away)...)
+		before = append(before, rollingBack(a.User, all.switchLogins(v, away))...)
 		change = afterSwitch(change, away)
 	}
-	steps = append(steps, change)
+	steps = append([]plan.Step{change}, after...)
 	if a.User == view.RootName {
 		for _, s := range setUpLogins(v, loginHosts).Steps {
 			s.Until = plan.All(step.HasWantedPassword(a.User), s.Until)
@@ -127,7 +141,7 @@ func (all *passwordChanges) switchBack(v view.View, a plan.Account) []plan.Step 
 		steps = append(steps, afterSwitch(remove, back))
 		areRemoved = append(areRemoved, isRemoved)
 	}
-	return append(steps, back.FinalChecks(v, plan.All(areRemoved...))...)
+	return append(steps, back.Checks(v, plan.All(areRemoved...))...)
 }
 
 func (all *passwordChanges) switchLogins(v view.View, s step.LoginSwitch) []plan.Step {

@@ -114,6 +114,66 @@ func TestEnableAuthChangesPasswords(t *testing.T) {
 	})
 }
 
+// withRacingPatronis is a site whose Patronis have keys in etcd, and are locked out by a wrong password.
+func withRacingPatronis(g *fake.Rig, user string) (pg *fake.Postgres, isPaused func() bool) {
+	withAuth(g, user)
+	primary := g.World.Machines[fake.PgHosts[0]]
+	pg = primary.Patroni.Pg
+	pg.Races = true
+	site{Rig: g}.put("/pg/pg-test/config", `{"ttl":30}`)
+	g.World.Machines[pg.Leader].Lead(g.Etcd())
+	g.World.Tick()
+	return pg, func() bool { return strings.Contains(site{Rig: g}.key("/pg/pg-test/config"), `"pause":true`) }
+}
+
+func TestAPasswordEndsWhilePatroniIsPaused(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		_, isPaused := withRacingPatronis(g, "pg-test")
+		g.Ask("pg_etcd_password: " + nextClient)
+		op := withRootPassword(g, fake.Secret)
+		var wasPaused bool
+		watch := op.On
+		op.On = func(r journal.Record) {
+			watch(r)
+			if r.StepID == plan.StepChangePassword {
+				wasPaused = isPaused()
+			}
+		}
+		g.MustAs(op, procedure.EnableAuth{})
+		require.True(t, wasPaused)
+		require.False(t, isPaused())
+		require.Equal(t, nextClient, g.Etcd().Users["pg-test"].Password)
+	})
+}
+
+func TestAPasswordIsPutBackIfAPatroniDoesNotFollowItsFile(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for user, former := range map[string]string{"pg-test": "hush", "root": fake.Secret} {
+		t.Run(user, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				pg, isPaused := withRacingPatronis(g, user)
+				leader, timeline := pg.Leader, pg.Timeline
+				g.World.Machines[leader].Patroni.HiddenPassword = former
+				askPasswords(g, nextClient)
+				op := g.AsRoot()
+				op.Site.Password = nextRoot
+				op.AllowOtherLogins()
+				op.Runner.Ask = func([]string) error { return nil }
+
+				_, err := op.Runner.Do(g.T.Context(), procedure.EnableAuth{})
+				require.ErrorContains(t, err, user+" has its former password again", op.Transcript())
+				require.Equal(t, former, g.Etcd().Users[user].Password)
+				require.False(t, isPaused())
+				require.Equal(t, leader, pg.Leader)
+				require.Equal(t, timeline, pg.Timeline)
+				require.Empty(t, g.LockedOutClients())
+			})
+		})
+	}
+}
+
 func TestEnableAuthChangesThePasswordOfClientsThatLogInAsRoot(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

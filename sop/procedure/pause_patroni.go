@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -82,7 +81,7 @@ func (p PausePatroni) afterFences(v view.View, r recovery.Return) []plan.Stage {
 	case r.Precaution == recovery.Fence:
 		return stageIfAny("check the fences", failForSilentRivals(v, r)...)
 	case recovery.AcceptsWrites(v):
-		return []plan.Stage{stage("wait for Patroni", waitForPause(v, r.Scope))}
+		return []plan.Stage{stage("wait for Patroni", step.WaitForPause(v, r.Scope))}
 	}
 	return nil
 }
@@ -145,27 +144,6 @@ func failForSilentRivals(v view.View, r recovery.Return) []plan.Step {
 		Title: "fail, because a host of " + r.Name() + " does not answer and cannot be fenced",
 		Until: func(v view.View) error { return plan.FinalError{Err: plan.AsRefusal(v, check, why)} },
 	}}
-}
-
-func waitForPause(v view.View, planned recovery.Scope) plan.Step {
-	return plan.Step{
-		ID:    plan.StepWaitPatroni,
-		Title: "wait until each Patroni that reaches etcd reports the pause",
-		Until: func(v view.View) error {
-			s, exists := recovery.LiveScope(v, planned.Prefix)
-			if !exists {
-				return recovery.ErrKeysUnread
-			}
-			for _, i := range s.Instances {
-				if i.Answers() && s.UsesEtcd(v, i) && !i.Status.Paused {
-					return fmt.Errorf("%s does not report the pause", i)
-				}
-			}
-			return nil
-		},
-		Patience: plan.Settling,
-		Longer:   planned.Timing(v).ReturnTime(),
-	}.Reading(fact.OtherHosts(planned.Hosts(v)...))
 }
 
 func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Paused) {

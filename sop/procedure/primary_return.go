@@ -52,6 +52,12 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 	if recovery.HasBegun(v, plan.TargetOf(p)) {
 		return true
 	}
+	if plan.TraitsOf(p).EnablesAuth {
+		pl, _ := p.Plan(v) // a refused plan has no steps
+		if slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return endsPatronisPassword(v, s) }) {
+			return true
+		}
+	}
 	if !recovery.MayNeedPrecaution(v) {
 		return false
 	}

@@ -37,7 +37,7 @@ func (p RotateAuthority) planSign(v view.View) plan.Plan {
 			[]plan.Safeguard{otherClustersRanPhase(view.Trust), membersTrust(), ownFilesPass(trustsBoth)},
 			clientsReachable(v),
 			clientsTrust(v),
-			[]plan.Safeguard{noUnknownClients()},
+			[]plan.Safeguard{noUnknownClients(v)},
 		),
 		Stages: []plan.Stage{stage("switch to the new CA", switchSigningCA())},
 	}
@@ -96,7 +96,7 @@ func (p RotateAuthority) planRetire(v view.View) plan.Plan {
 			[]plan.Safeguard{otherClustersRanPhase(view.Sign), membersRenewed(), ownFilesPass(presentsNewCert)},
 			clientsReachable(v),
 			clientsRenewed(v),
-			[]plan.Safeguard{noUnknownClients()},
+			[]plan.Safeguard{noUnknownClients(v)},
 		)
 		plan.Warn(&pl, v, postgresCAWarnings(v, clientFiles)...)
 		beforeEdit = []plan.Safeguard{membersRenewed()}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -289,18 +290,18 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 
 // noUnknownClients requires that no unknown client is connected. The trusted CAs and the
 // certificate of such a client cannot be checked.
-func noUnknownClients() plan.Safeguard {
-	return plan.Waivable(plan.Check(safeguard.UnknownClients, func(v view.View) error {
+func noUnknownClients(v view.View) plan.Safeguard {
+	return unknownClients(v, func(v view.View) error {
 		if all := unknownClientAddresses(v); len(all) > 0 {
 			return &plan.Refusal{
-				Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
+				Found:  strings.Join(all, "; ") + ", and etcdrill has no record of such a client",
 				Needed: "a manual check of those clients",
 				Hint: advice.Say("give those clients files/pki/ca/ca.crt and, before the old CA is retired, " +
 					"certificates from the first CA in that file; then add -waive=unknown-clients"),
 			}
 		}
 		return nil
-	}))
+	})
 }
 
 // unknownClientWarnings returns a warning for each address of unknown clients, before any phase depends on
@@ -313,22 +314,24 @@ func unknownClientWarnings(v view.View) (all []advice.Note) {
 	return all
 }
 
-// unknownClientAddresses describes the addresses that are connected to members and have no known
-// client.
+// unknownClientAddresses describes the clients that are connected to members, and whose TLS files are not known.
 func unknownClientAddresses(v view.View) []string {
-	clients := plan.KnownClients(v)
-	return describeConnections(v, func(address string) bool {
+	known := plan.KnownClients(v)
+	return describeConnections(v, func(client step.ConnectedClient) bool {
 		return slices.ContainsFunc(v.Hosts, func(h view.HostView) bool {
-			named := plan.IsMemberHost(v, h.Name) ||
-				slices.ContainsFunc(clients, func(c plan.ClientTLS) bool { return c.Host == h.Name })
-			return named && (h.Name == address || slices.Contains(h.Facts.Addrs, address))
+			hasFiles := plan.IsMemberHost(v, h.Name) ||
+				slices.ContainsFunc(known, func(c plan.ClientTLS) bool { return c.Host == h.Name })
+			if client.IsForeign() { // it may be the program of a file in etcd_client_files
+				hasFiles = slices.ContainsFunc(h.FoundClients, func(c clients.Client) bool { return c.Kind == clients.Other })
+			}
+			return hasFiles && (h.Name == client.Address || slices.Contains(h.Facts.Addrs, client.Address))
 		})
 	})
 }
 
-// describeConnections describes the addresses that are connected to members, except for the known ones.
-func describeConnections(v view.View, known func(address string) bool) []string {
-	at := map[string][]string{}
+// describeConnections describes the clients that are connected to members, except for the known ones.
+func describeConnections(v view.View, known func(step.ConnectedClient) bool) []string {
+	at := map[step.ConnectedClient][]string{}
 	for _, m := range v.MembersByHost() {
 		h := v.HostOf(m)
 		for from := range step.ClientConnections(v, h) {

@@ -79,6 +79,9 @@ func (v View) HasWantedPassword(user string) bool {
 
 // WantedRootPassword is the password that root should have, or "" if it is not known.
 func (v View) WantedRootPassword() string {
+	if former := v.FormerPasswords[RootName]; former != "" {
+		return former
+	}
 	if v.Admin.HasFormerPassword {
 		return v.Wanted.RootPassword
 	}

@@ -170,8 +170,8 @@ type ClientRecord struct {
 	Patroni map[string]PatroniRecord `json:"patroni,omitempty"`     // by host
 	VIP     map[string][]VIPEdit     `json:"vip_manager,omitempty"` // by host, oldest first
 	Asked   time.Time                `json:"asked,omitzero"`        // when this admin host enabled authentication
-	// UserRemoved is when this admin host last removed a temporary user.
-	UserRemoved time.Time `json:"user_removed,omitzero"`
+	// LoginEnded is when this admin host last changed a password, or removed a temporary user.
+	LoginEnded time.Time `json:"user_removed,omitzero"`
 	// Started has, by host, how each Patroni with use_proxies was configured at its start.
 	Started map[string]PatroniStart `json:"patroni_started,omitempty"`
 	// MemberLists identifies, by host, an etcd process and a configuration that differs from

@@ -45,6 +45,8 @@ type HostView struct {
 
 	// Its network.
 
+	// CallerOwners has the process behind each of Facts.Callers, if its host could be asked and shows one.
+	CallerOwners map[string]host.SocketOwner
 	// Connections are the results of the last probes for Scope.PeerPorts or Scope.Handshakes.
 	Connections   []ClientProbe
 	PacketFilters []PacketFilter // read only if a client cannot connect

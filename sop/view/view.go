@@ -104,7 +104,9 @@ type View struct {
 	BadDonors map[string]string
 	// FailedAttempts are the steps of this run's earlier plans that have failed; see plan.HasFailed.
 	FailedAttempts map[Attempt]bool
-	DisabledRules  DataRuleSet
+	// FormerPasswords are, by user, those that the run puts back after a failed change. They count as the wanted ones.
+	FormerPasswords map[string]string
+	DisabledRules   DataRuleSet
 }
 
 // Spec returns a host's inventory entry, or the entry that it would have if it were added to

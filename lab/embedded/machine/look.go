@@ -101,13 +101,16 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 			}
 		}
 	}
-	if len(q.Callers) > 0 {
+	if len(q.Callers) > 0 || len(q.ClientsOf) > 0 {
 		tables, err := m.networkSays(ctx, socketTables, roleTables)
 		if l := m.config.Loopback; l != nil {
 			tables = l.ownSockets(tables)
 		}
 		if err == nil {
 			facts.Callers, err = host.CallersIn(tables, q.Callers)
+		}
+		if err == nil {
+			facts.SocketOwners, err = host.SocketOwnersHere(tables, q.ClientsOf)
 		}
 		if err != nil {
 			return host.Facts{}, fmt.Errorf("list the connections to %s: %w", m.name, err)

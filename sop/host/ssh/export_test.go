@@ -3,8 +3,5 @@ package ssh
 // SetConnectionLimit replaces maxConnections for one Client.
 func SetConnectionLimit(c *Client, n int) { c.limit = n }
 
-// Parsers of /proc.
-var (
-	ProgramOf = programOf
-	ServiceOf = serviceOf
-)
+// ServiceOf parses /proc/PID/cgroup.
+var ServiceOf = serviceOf

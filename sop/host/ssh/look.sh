@@ -374,23 +374,42 @@ listeners() { # ports as in /proc/net/tcp: "094B|094C"
 	content listeners 0 are "$found"
 	# Scanning all processes is slow, and the listener's name is not needed if a unit is running.
 	[ "$unit_runs" ] && return
-	inodes=$(printf '%s\n' "$found" | while read -r _ _ _ _ _ _ _ _ _ inode _; do echo "$inode"; done)
-	set -- -e '^/proc/'
-	for i in $inodes; do set -- "$@" -e "socket:.$i]"; done
 	flush
-	# One ls lists the sockets of all processes.
-	ls -ln /proc/[0-9]*/fd 2>/dev/null | grep "$@" | {
-		pid=
-		while read -r l; do
-			case $l in
-			/proc/*) pid=${l#/proc/} pid=${pid%%/*} ;;
-			*)
-				l=${l##*socket:\[}
-				printf 'holder 0 of %s %s\n' "${l%]}" "$(cat "/proc/$pid/comm" 2>/dev/null)"
-				;;
-			esac
-		done
-	}
+	socket_holders "$found" /proc/[0-9]*/fd | while IFS=: read -r pid inode; do
+		printf 'holder 0 of %s %s\n' "$inode" "$(cat "/proc/$pid/comm" 2>/dev/null)"
+	done
+}
+
+# socket_holders prints PID:INODE for the sockets in some lines of the kernel's tables. One ls lists all processes.
+socket_holders() { # LINES DIRECTORY...
+	patterns=$(printf '%s\n' "$1" | while read -r _ _ _ _ _ _ _ _ _ inode _; do echo "socket:[$inode]"; done)
+	shift
+	ls -ln /proc/self/fd "$@" 2>/dev/null | grep -F -e "$patterns" -e '/fd:' | while read -r l; do
+		case $l in
+		/proc/*) pid=${l#/proc/} pid=${pid%%/*} ;;
+		*socket:*) l=${l##*socket:\[} && echo "$pid:${l%]}" ;;
+		esac
+	done
+}
+
+# PostgreSQL's processes are left out: they have most of a host's open files, and are no clients of etcd.
+# shellcheck disable=SC2046 # the paths have no spaces
+clients_of() { # PORTS MODULE: the processes that are connected to those ports, and whether their programs have that text
+	found=$(grep -hE ": [0-9A-F:]+ [0-9A-F]+:($1) 01 " /proc/net/tcp /proc/net/tcp6 2>/dev/null)
+	[ "$found" ] || return 0
+	content outgoing 0 are "$found"
+	last=
+	for holder in $(socket_holders "$found" $(grep -sLx postgres /proc/[0-9]*/comm | sed 's/comm$/fd/')); do
+		pid=${holder%:*}
+		if [ "$pid" != "$last" ]; then
+			begin client "$pid" runs
+			cat "/proc/$pid/cmdline" 2>/dev/null
+			end
+			timeout $((2 * timeout_factor)) grep -sqaF -e "$2" "/proc/$pid/exe" && result client "$pid" ours
+		fi
+		last=$pid
+		result client "$pid" holds "${holder#*:}"
+	done
 }
 
 # has_only_zeros MEBIBYTES: whether standard input has only zeros after so many. grep skips

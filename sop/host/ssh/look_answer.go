@@ -62,6 +62,9 @@ type reading struct {
 	services map[string]serviceReading
 	clocked  bool
 
+	clientEnds map[string]string // local ends of outgoing connections, by inode
+	client     host.SocketOwner  // the process whose sockets follow
+
 	listingBytes int    // of the output of find
 	managerEnv   string // the output of systemctl show-environment
 }

@@ -162,6 +162,19 @@ func (a *reading) callers(r result) (err error) {
 	return err
 }
 
+func (a *reading) outgoingConnections(r result) (err error) {
+	a.facts.SocketOwners = map[string]host.SocketOwner{}
+	a.clientEnds, err = host.ClientEndsIn(r.text(), a.q.ClientsOf)
+	return err
+}
+
+// clientSocket gives a socket to the process that was reported last.
+func (a *reading) clientSocket(r result) {
+	if end, isListed := a.clientEnds[r.value]; isListed {
+		a.facts.SocketOwners[end] = a.client
+	}
+}
+
 func (a *reading) singleDial(r result) error {
 	problem, err := connectionError(r.value)
 	return errors.Join(err, a.dial(r.index, problem))

@@ -120,6 +120,9 @@ func (s *script) askNetwork(q host.Question) {
 	if len(q.Callers) > 0 {
 		s.call("connections", portPattern(q.Callers))
 	}
+	if len(q.ClientsOf) > 0 {
+		s.call("clients_of", portPattern(q.ClientsOf), host.Module)
+	}
 	if q.Addrs {
 		s.call("addrs")
 	}

@@ -215,7 +215,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		r.shell("mkdir -p /pg/conf /pg/bin && cd /pg/conf && touch a-1.yml a-2.yml .a-3.yml 'a[1].yml' a-1.txt ../bin/a-1.yml && ln -s nowhere a-9.yml")
 		free := freePort(t)
 		q := host.Question{
-			Ports: []int{free, r.port}, Callers: []int{free, r.port}, Users: []string{"etcd", "root", "mallory"}, Etcd: "/usr/bin/etcd",
+			Ports: []int{free, r.port}, Callers: []int{free, r.port}, ClientsOf: []int{r.port}, Users: []string{"etcd", "root", "mallory"}, Etcd: "/usr/bin/etcd",
 			Groups:   []string{"root", "etdc"},
 			Programs: []string{"/usr/bin/etcdctl", "/usr/bin/patroni", "/usr/bin/mute", "/usr/bin/weak", "/usr/bin/nothing", "/usr/bin"},
 			Globs:    []string{"/pg/conf/a-*.yml", "/pg/*/a-?.yml", "/pg/conf/a[1].yml", "/pg/conf/.a*", "/pg/conf/a[*.yml", "/pg/conf/b*", "conf/*"},
@@ -224,6 +224,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		require.Equal(t, map[int]string{r.port: "sshd"}, facts.Ports)
 		require.NotEmpty(t, facts.Callers[r.port], "who asks is connected")
 		require.Empty(t, facts.Callers[free])
+		require.Equal(t, "ssh", facts.SocketOwners[facts.Callers[r.port][0]].Program, "%v", facts.SocketOwners)
 		require.Equal(t, map[string]bool{"etcd": true, "root": true, "mallory": false}, facts.Users)
 		require.Equal(t, []string{"etdc"}, facts.MissingGroups)
 		require.Equal(t, host.Binary{Path: "/usr/bin/etcd", Version: "3.7.3"}, facts.Etcd)

@@ -11,11 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// interpreters matches the start of the names of programs that run scripts.
-const interpreters = `python|platform-python|pypy`
-
-var anInterpreter = regexp.MustCompile(`^(` + interpreters + `|(ba|da)?sh$)`)
-
 // processPatterns returns the regular expressions with which the script narrows down a host's
 // processes: one for the kernel's name of a process, and one for its arguments.
 func processPatterns(programs []string) (comm, argument string) {
@@ -25,7 +20,7 @@ func processPatterns(programs []string) (comm, argument string) {
 		short = append(short, regexp.QuoteMeta(name[:min(len(name), commLength)]))
 		whole = append(whole, regexp.QuoteMeta(name))
 	}
-	return `^(` + strings.Join(short, "|") + `|` + interpreters + `)`, `(^|/)(` + strings.Join(whole, "|") + `)(\.py)?($|[ :])`
+	return `^(` + strings.Join(short, "|") + `|` + host.Interpreters + `)`, `(^|/)(` + strings.Join(whole, "|") + `)(\.py)?($|[ :])`
 }
 
 // A procTree holds what the script read below /proc. Keys are relative paths: "812/exe".
@@ -61,7 +56,7 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 	found := map[string][]host.Process{}
 	for _, pid := range slices.Sorted(maps.Keys(t.owners)) {
 		dir := strconv.Itoa(pid) + "/"
-		name := programOf(t.files[dir+"cmdline"])
+		name := host.ProgramOf(t.files[dir+"cmdline"])
 		if !slices.Contains(programs, name) || t.inContainer(dir) || t.isProbe(dir) {
 			continue
 		}
@@ -113,29 +108,6 @@ func (t *procTree) inContainer(dir string) bool {
 	_, rest, _ := strings.Cut(strings.Join(t.files[dir+"status"], ""), "\nNSpid:")
 	pids, _, _ := strings.Cut(rest, "\n")
 	return len(strings.Fields(pids)) > 1
-}
-
-// programOf returns the base name of the program or script that a command line runs.
-func programOf(args []string) string {
-	if len(args) > 0 && strings.Join(args[1:], "") == "" {
-		args = strings.Fields(args[0]) // it may be a title, such as "patroni: main"
-	}
-	if len(args) == 0 {
-		return ""
-	}
-	program := path.Base(args[0])
-	if !anInterpreter.MatchString(program) {
-		return strings.TrimSuffix(program, ":")
-	}
-	for i := 1; i < len(args) && args[i] != "-c"; i++ {
-		switch {
-		case args[i] == "-W" || args[i] == "-X": // Python's options with a value
-			i++
-		case !strings.HasPrefix(args[i], "-"): // a script, or the module after -m
-			return strings.TrimSuffix(path.Base(args[i]), ".py")
-		}
-	}
-	return program
 }
 
 // aSession matches the units of programs that a person or a job started. Without

@@ -55,7 +55,7 @@ func TestProgramOfACommandLine(t *testing.T) {
 		"python3|/usr/bin/patronictl|patroni":  "patronictl",
 		"/bin/bash|-c|A=1 /usr/local/bin/etcd": "bash",
 	} {
-		require.Equal(t, want, ssh.ProgramOf(strings.Split(line, "|")), line)
+		require.Equal(t, want, host.ProgramOf(strings.Split(line, "|")), line)
 	}
 }
 

@@ -110,6 +110,9 @@ func (h *Host) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 			f.Callers = map[int][]string{port: m.Callers}
 		}
 	}
+	if len(q.ClientsOf) > 0 {
+		f.SocketOwners = maps.Clone(m.Sockets)
+	}
 	for _, u := range q.Users {
 		f.Users[u] = m.Users[u]
 	}

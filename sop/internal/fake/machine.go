@@ -43,14 +43,15 @@ type Machine struct {
 	Claim        host.Claim
 	Notes        []string // lines written to its system journal
 
-	Listeners map[int]string    // other programs, by port
-	proxies   map[int]*proxy    // those of them that forward to members
-	Programs  map[string]string // versions by path
-	Addrs     map[string]bool   // additional IP addresses
-	Callers   []string          // clients connected to its etcd
-	Distrust  map[string]string // handshake errors by host:port
-	Rejects   int               // a port for which its firewall refuses the connections of other hosts
-	Firewall  string            // the output of the trial that lists its packet filters
+	Listeners map[int]string              // other programs, by port
+	proxies   map[int]*proxy              // those of them that forward to members
+	Programs  map[string]string           // versions by path
+	Addrs     map[string]bool             // additional IP addresses
+	Callers   []string                    // clients connected to its etcd
+	Sockets   map[string]host.SocketOwner // its own clients' processes, by the local end of their connections
+	Distrust  map[string]string           // handshake errors by host:port
+	Rejects   int                         // a port for which its firewall refuses the connections of other hosts
+	Firewall  string                      // the output of the trial that lists its packet filters
 
 	Patroni  *patroniProcess
 	VIP      *VIPManager

@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -122,7 +123,7 @@ func (m *Machine) offersPatroni() bool {
 func (p *patroniProcess) logsInTo(c *Cluster) bool {
 	loaded, _ := config.ParsePatroni([]byte(p.Read)) // an invalid file has no login
 	user := c.Users[loaded.User]
-	return !c.Auth || user.Accepts(loaded.Password)
+	return !c.Auth || user.Accepts(cmp.Or(p.HiddenPassword, loaded.Password))
 }
 
 // StopPatroni also stops PostgreSQL, unless Patroni is paused or has not reached etcd since its start.

@@ -63,6 +63,8 @@ type patroniProcess struct {
 	Process *host.Process
 	// Processes, if set, replaces what activity.Instance.Trial prints about its PostgreSQL, and keeps that Down.
 	Processes string
+	// HiddenPassword, if set, wins over the file's. No observation shows it.
+	HiddenPassword string
 	// ClientCert, if set, makes its REST API use TLS, and accept only this certificate.
 	ClientCert host.HTTPCredentials
 

@@ -2,7 +2,6 @@ package step
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -172,7 +171,7 @@ func hasOnlyManagedClients(v view.View, address string) bool {
 }
 
 // OldPortsIdle requires that no other client is connected to an old port on any of some hosts. Such a
-// client may fail over to each of them. A member's own host does not count: etcd connects to itself.
+// client may fail over to each of them.
 func OldPortsIdle(hosts []string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name:       safeguard.StaleClients,
@@ -181,14 +180,17 @@ func OldPortsIdle(hosts []string) plan.Safeguard {
 		OtherHosts: hosts,
 		Holds: func(v view.View) error {
 			for _, name := range hosts {
-				others := slices.DeleteFunc(slices.Sorted(maps.Keys(oldPortCallers(v, name))), func(from string) bool {
-					return view.IsLoopback(from) || isAddressOf(v, name, from) || hasOnlyManagedClients(v, from)
-				})
+				var others []string
+				for client := range connectionsTo(v, name, oldClientPorts(v, name)...) {
+					if client.IsForeign() || !hasOnlyManagedClients(v, client.Address) {
+						others = append(others, client.String())
+					}
+				}
+				slices.Sort(others)
 				if len(others) > 0 {
 					return &plan.Refusal{
-						Host: name,
-						Found: "clients on " + strings.Join(others, ", ") +
-							" are connected to the old port, so it stays open",
+						Host:   name,
+						Found:  "the old port stays open, because these clients are connected to it: " + strings.Join(others, ", "),
 						Needed: "clients that use the new port",
 						Hint:   advice.Say("give them the new endpoints and restart them, then run the same command again"),
 					}

@@ -131,11 +131,11 @@ func whyStillUsed(v view.View, h, file string) string {
 	return ""
 }
 
-// hasUnknownClient reports whether a host without Patroni was seen to connect to another member.
+// hasUnknownClient reports whether a program that etcdrill does not maintain was seen to connect from a host.
 func hasUnknownClient(v view.View, h string) bool {
 	for _, m := range v.Voters() {
-		for from := range ClientConnections(v, v.HostOf(m)) {
-			if isAddressOf(v, h, from) && !isManagedClient(v, from) {
+		for client := range ClientConnections(v, v.HostOf(m)) {
+			if isAddressOf(v, h, client.Address) && !isManagedClient(v, client) {
 				return true
 			}
 		}

@@ -66,5 +66,4 @@ func AuthOffNotice(v view.View) string {
 }
 
 // HasJustEnabledAuth reports whether this run has enabled authentication, or an interrupted one shortly before it.
-// Only then is disabling it a rollback.
 func HasJustEnabledAuth(v view.View) bool { return v.Taken.Sub(v.Admin.Clients.Asked) < RecheckWindow }

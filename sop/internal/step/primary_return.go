@@ -39,6 +39,28 @@ func PauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
 	return plan.ForClient("patroni", WithSafeguards(pause, guard.NoAlarm()))[0]
 }
 
+// WaitForPause returns the step that waits until the Patronis of a scope have read its pause.
+func WaitForPause(v view.View, planned recovery.Scope) plan.Step {
+	return plan.Step{
+		ID:    plan.StepWaitPatroni,
+		Title: "wait until each Patroni that reaches etcd reports the pause",
+		Until: func(v view.View) error {
+			s, exists := recovery.LiveScope(v, planned.Prefix)
+			if !exists {
+				return recovery.ErrKeysUnread
+			}
+			for _, i := range s.Instances {
+				if i.Answers() && s.UsesEtcd(v, i) && !i.Status.Paused {
+					return fmt.Errorf("%s does not report the pause", i)
+				}
+			}
+			return nil
+		},
+		Patience: plan.Settling,
+		Longer:   planned.Timing(v).ReturnTime(),
+	}.Reading(fact.OtherHosts(planned.Hosts(v)...))
+}
+
 // BeforeRepair returns the steps of a precaution that come before etcd is back.
 func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	if r.Precaution == recovery.PauseFirst {

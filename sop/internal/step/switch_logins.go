@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -197,16 +199,55 @@ func (s LoginSwitch) IsComplete(v view.View) error {
 	return nil
 }
 
-// FinalChecks wait until each Patroni has done without the temporary user, once isRemoved holds. Until then
-// it has used that user's token.
-func (s LoginSwitch) FinalChecks(v view.View, isRemoved plan.Condition) (steps []plan.Step) {
+// Pause returns the steps that pause the clients' Patronis, and those that resume them. A paused Patroni that is locked
+// out keeps its primary. It leaves out a scope that is paused already, by a user or by an earlier run.
+func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
+	if !v.ReadsPostgresData {
+		return nil, nil
+	}
+	target := string(advice.TargetEnableAuth)
+	switches := func(i recovery.Instance) bool { return i.Answers() && len(s.on(i.Host, clients.Patroni)) > 0 }
+	for _, scope := range recovery.ScopesInUse(v) {
+		if !slices.ContainsFunc(scope.Instances, switches) {
+			continue
+		}
+		live, _ := recovery.LiveScope(v, scope.Prefix)
+		if r := scope.PauseOnRequest(v); r.Precaution == recovery.PauseFirst {
+			paused := pausedScope{Scope: scope, target: target, hosts: scope.Hosts(v), unpausedRevision: &live.ConfigRevision}
+			pause = append(pause, paused.inLane(v, PauseForRepair(v, r, target), WaitForPause(v, scope))...)
+			resume = append(resume, paused.inLane(v, paused.waitForLeader(v), paused.resume())...)
+		}
+	}
+	return pause, resume
+}
+
+// ForLockedOutPatronis returns the steps that give only the Patronis the login. They need no healthy PostgreSQL.
+func (s LoginSwitch) ForLockedOutPatronis(v view.View) (steps []plan.Step) {
+	for _, p := range s.clusters(v) {
+		for _, h := range slices.Backward(p.Hosts) {
+			for _, c := range s.on(h, clients.Patroni) {
+				steps = append(steps, s.write(c))
+				if v.HostOrZero(h).RunsClient(c.Client) {
+					reload := reloadForLogin(c, p)
+					reload.Until = s.isLoadedBy(c)
+					steps = append(steps, reload)
+				}
+			}
+		}
+	}
+	return steps
+}
+
+// Checks wait until each Patroni has done without the login that the clients have left, once hasEnded holds.
+// Until then it has used the token of that login, so no earlier check shows which login it has.
+func (s LoginSwitch) Checks(v view.View, hasEnded plan.Condition) (steps []plan.Step) {
 	for _, p := range s.clusters(v) {
 		haveLooped := func(v view.View) error {
 			for _, name := range p.Hosts {
 				if _, answered := p.Reports[name]; !answered {
 					continue
 				}
-				if err := patroniHasLooped(v, name, v.Admin.Clients.UserRemoved); err != nil {
+				if err := patroniHasLooped(v, name, v.Admin.Clients.LoginEnded); err != nil {
 					return err
 				}
 			}
@@ -214,7 +255,7 @@ func (s LoginSwitch) FinalChecks(v view.View, isRemoved plan.Condition) (steps [
 		}
 		if len(p.Reports) > 0 {
 			wait := waitForPostgres(p, p.Hosts)
-			wait.Until = plan.All(isRemoved, haveLooped, PostgresKeepsRunning(p, nil))
+			wait.Until = plan.All(hasEnded, haveLooped, PostgresKeepsRunning(p, nil))
 			wait.PostgresCluster = p.Name
 			steps = append(steps, wait.Reading(fact.MembersAgain))
 		}

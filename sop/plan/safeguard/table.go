@@ -787,7 +787,8 @@ var topics = []struct {
 	}, {
 		Name: "unknown-clients",
 		Checks: "refuses `enableAuth`, `-ca=sign` and `-ca=retire` while an unknown client is connected. A client " +
-			"is unknown if etcdrill has found no client configuration on its host",
+			"is unknown if it is another program than Patroni, vip-manager or a scraper of metrics, or if etcdrill has " +
+			"found no client configuration on its host",
 		Risk:   "clients without a login, or with only the old CA or a certificate from it, are locked out",
 		ByHand: show.OnHost("ss -tn state established sport = :%s", show.ClientPort()),
 	}, {

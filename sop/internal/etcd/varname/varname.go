@@ -21,6 +21,8 @@ const (
 	TimeoutFactor     = "etcd_timeout_factor"
 	CertValidity      = "cert_validity"
 	ClientPassword    = "pg_etcd_password"
+	AutobaseUser      = "patroni_etcd_username"
+	AutobasePassword  = "patroni_etcd_password"
 )
 
 // ForSlowHosts is the advice in the message of a timeout that TimeoutFactor lengthens.
