@@ -100,7 +100,8 @@ func (s *session) run(ctx context.Context, p plan.Procedure) error {
 	progress, endProgress := s.display()
 	var warned printedWarnings
 	r := engine.Runner{
-		Site: s.site, Journal: journal.Tee(file, progress, &warned, s.hooks.gate), Run: run,
+		Command: s.command,
+		Site:    s.site, Journal: journal.Tee(file, progress, &warned, s.hooks.gate), Run: run,
 		Waive: waived(s.call), Expect: s.call.Text("expect"), Reason: s.call.Text("reason"), NotAfter: notAfter,
 		Agree: func(c plan.Consent) error { return s.confirm(ctx, c, warned) },
 		Poll:  50 * time.Millisecond, Point: s.hooks.point,
@@ -117,6 +118,9 @@ func (s *session) run(ctx context.Context, p plan.Procedure) error {
 	}
 	res, err := doAndEndProgress(ctx, &r, p, endProgress)
 	s.forgetResume(p)
+	if s.call.Target == string(advice.TargetSnapshot) {
+		s.site.Observer().StateDir().PruneBackupRuns()
+	}
 	if apply, isApply := plan.ProcedureAs[reconcile.Procedure](p); isApply && errors.Is(err, engine.ErrPlanChanged) && !res.Changed {
 		return s.reportChangedDifferences(apply, err)
 	}

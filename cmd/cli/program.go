@@ -74,6 +74,9 @@ func (p Program) Run(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return exitf(output.ExitUsage, "%s: %w", envEtcd, err)
 	}
+	if err := enterProjectDir(c); err != nil {
+		return failed(err)
+	}
 	if run, ok := handlers[c.Target]; ok {
 		return run(p, ctx, c)
 	}
@@ -91,6 +94,7 @@ var unattended = []string{"lab:down", "lab:heal", "lab:list", "lab:doctor", "sce
 var handlers = map[string]func(Program, context.Context, command.Call) error{
 	"status":           Program.status,
 	"capture":          Program.capture,
+	"history":          Program.history,
 	"alarm:list":       Program.alarmList,
 	"clientEnv":        Program.clientEnv,
 	"inventory:check":  Program.inventoryCheck,

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/state/backupdir"
 	"github.com/etcdrill/etcdrill/sop/status/metrics"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -21,7 +23,11 @@ func (s *session) writeMetrics(path string, r report.Report, v view.View) error 
 	if newest != nil && newest.ClusterID != own {
 		newest = nil
 	}
-	file.AddBackups(newest, s.site.Observer().StateDir().NewestProvenSnapshot(own, time.Now()))
+	isProven := func(b backupdir.Backup) bool {
+		isSkipped := slices.ContainsFunc(v.Admin.SkippedBackups, func(s view.SkippedBackup) bool { return s.Path == b.Path })
+		return b.ClusterID == own && b.IsProven && !isSkipped
+	}
+	file.AddBackups(newest, s.site.Observer().StateDir().NewestSnapshotThat(own, time.Now(), isProven))
 	return file.Write(path)
 }
 

@@ -64,6 +64,15 @@ func Status(
 	return cli.MageImported(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, metrics, lab)
 }
 
+// History lists who has changed what and when, or the backups, and contacts no host.
+func History(
+	ctx context.Context,
+	backups *bool, // list the backups instead, with their age, size and proof
+	json *bool, // print one line of JSON for each entry
+) error {
+	return cli.MageImported(ctx, "history", backups, json)
+}
+
 // Inventory has the targets inventory:...
 type Inventory mg.Namespace
 
@@ -509,7 +518,7 @@ func Snapshot(
 	survivors *bool, // without a quorum: copy the data of the most advanced member
 	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
 	keep *int, // with DIR/: afterwards, delete all but this many of the cluster's backups there
-	prove *bool, // restore the file into a throwaway member on this host, and compare it with its source
+	prove *bool, // restore the file into a throwaway member on this host, and compare it with its source and another voter
 	plan *bool, // dry run: show what would change, and change nothing
 	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	rehearse *bool, // run it under load on a twin of the cluster in a lab

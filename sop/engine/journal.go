@@ -42,6 +42,13 @@ func (r *Runner) Record(rec journal.Record) error {
 	defer r.journalLock.Release()
 	r.seq++
 	rec.Time, rec.Run, rec.Group, rec.Seq, rec.Called = r.Site.Now(), r.Run, r.Site.Group, r.seq, observe.TakeWaitTime(r.Site.Observer().Meter)
+	if r.seq == 1 {
+		self := r.Site.Self
+		r.invocation = journal.Invocation{
+			User: self.User, AdminHost: self.Host, Command: r.Command, Reason: r.Reason, Waivers: r.Waive, Reviewed: r.Expect,
+		}
+		rec.Invocation = new(r.invocation)
+	}
 	return r.Journal.Append(rec)
 }
 
@@ -111,7 +118,11 @@ func (r *run) writeAuditLine(ctx context.Context, a plan.Act) error {
 		return nil
 	}
 	self := r.observer.Self
-	line := fmt.Sprintf("%s by %s on %s, run %s, plan %s%s", r.procedure, self.User, self.Host, r.Run, r.digest, r.reasonSuffix())
+	hashes := "plan " + r.digest
+	if reviewed := r.invocation.Reviewed; reviewed != "" { // of the whole run, if this is a part of it
+		hashes += ", reviewed " + reviewed
+	}
+	line := fmt.Sprintf("%s by %s on %s, run %s, %s%s", r.procedure, self.User, self.Host, r.Run, hashes, r.reasonSuffix())
 	warn := func(err error) error {
 		detail := "the audit line could not be written to the host's journal: " + err.Error()
 		return r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})

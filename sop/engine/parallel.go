@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -22,6 +23,7 @@ import (
 type runState struct {
 	journalLock parallel.Semaphore // guards journal writes and seq
 	seq         int
+	invocation  journal.Invocation // as in the first record
 
 	changed atomic.Bool
 	audited sync.Map // has the hosts whose journals know of the run

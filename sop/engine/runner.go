@@ -21,6 +21,7 @@ type Runner struct {
 	Site    *observe.Site
 	Journal journal.Journal
 	Run     string // identifies the run in the journal and the lock
+	Command string // as the user has typed it, for the journal; may be empty
 	// Waive names the safeguards to skip.
 	Waive []string
 	// Reason is the user's reason for the run, such as a ticket. It is kept in the journal

@@ -12,9 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// sourceHash asks the member that has sent a snapshot for its hash of the keys at that revision. It returns nil
+// hashAtRevision asks a member for its hash of the keys at the revision of a snapshot. It returns nil
 // if the scan would hold up that member for long, or if a compaction has made the hash incomparable.
-func sourceHash(ctx context.Context, s *observe.Observer, from view.Look, saved view.Saved) *uint32 {
+func hashAtRevision(ctx context.Context, s *observe.Observer, from view.Look, saved view.Saved) *uint32 {
 	if s.Throwaway == nil || saved.Bytes > guard.MaxHashedSize {
 		return nil
 	}

@@ -2,15 +2,15 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -37,7 +37,13 @@ func saveSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot,
 	if answer, err = recordSnapshot(s, saved, a.To != ""); err != nil {
 		return "", err
 	}
-	return withProof(ctx, s, a, saved, answer)
+	if answer, err = withProof(ctx, s, a, saved, answer); err != nil {
+		return answer, err
+	}
+	if saved.Comparison.Dispute() != "" {
+		return answer, warningOfDifferences(saved)
+	}
+	return answer, asWarnings(warningOfDifferences(saved))
 }
 
 // receiveSnapshot downloads and verifies a snapshot. The caller must commit or discard the download.
@@ -66,9 +72,47 @@ func receiveSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnapsh
 		saved.Survivor, saved.Members = false, nil
 	}
 	if a.To != "" && !a.Only {
-		saved.SourceHash = sourceHash(ctx, s, d.from, saved)
+		return compareOrReplace(ctx, s, a, v, d, saved)
 	}
 	return d, saved, nil
+}
+
+// compareOrReplace compares a download with the other voters. If they outvote its source, it takes another from one of them.
+func compareOrReplace(
+	ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View, d *memberDownload, saved view.Saved,
+) (_ *memberDownload, _ view.Saved, err error) {
+	saved.SourceHash = hashAtRevision(ctx, s, d.from, saved)
+	var isOutvoted bool
+	saved.Comparison, isOutvoted, err = comparer{observer: s, view: v, source: d.from, saved: saved, content: d.part}.compare(ctx, a.Prove)
+	if err == nil && !isOutvoted {
+		return d, saved, nil
+	}
+	d.Discard()
+	if err != nil {
+		return nil, saved, fmt.Errorf("compare the snapshot from %s: %w", d.from.Endpoint, err)
+	}
+	source, _ := v.ByID(d.from.MemberID)
+	a.Not = append(slices.Clip(a.Not), v.HostOf(source))
+	v.Admin.Outvoted = s.StateDir().ReadOutvoted()
+	return receiveSnapshot(ctx, s, a, v)
+}
+
+// warningOfDifferences names the voters whose keys differ from those of a new snapshot. It is nil if there are none.
+func warningOfDifferences(saved view.Saved) error {
+	if dispute := saved.Comparison.Dispute(); dispute != "" {
+		return fmt.Errorf("%s may have wrong data: %s; run status", saved.Path, dispute)
+	}
+	if differ := saved.Comparison.Differ; len(differ) > 0 {
+		return fmt.Errorf("the keys on %s differ from those of the other voters, which have given the backup; run status", strings.Join(differ, ", "))
+	}
+	return nil
+}
+
+func asWarnings(warnings ...error) error {
+	if all := errors.Join(warnings...); all != nil {
+		return harmlessFailure{all}
+	}
+	return nil
 }
 
 // A memberDownload is the download of a snapshot from a running member.
@@ -128,7 +172,7 @@ func downloadSnapshot(ctx context.Context, s *observe.Observer, a plan.SaveSnaps
 
 // recordSnapshot writes what is known of a snapshot beside it.
 func recordSnapshot(s *observe.Observer, saved view.Saved, elsewhere bool) (string, error) {
-	if err := writeSnapshotRecord(saved.Path+".json", saved); err != nil {
+	if err := snapshotfile.WriteRecord(saved.Path+".json", saved); err != nil {
 		return "", err
 	}
 	if elsewhere {
@@ -140,21 +184,12 @@ func recordSnapshot(s *observe.Observer, saved view.Saved, elsewhere bool) (stri
 	return describeSnapshot(saved), nil
 }
 
-func writeSnapshotRecord(path string, saved view.Saved) error {
-	b, err := json.MarshalIndent(saved, "", "  ")
-	if err == nil {
-		err = atomicfile.Write(path, append(b, '\n'), 0o600)
-	}
-	if err != nil {
-		return fmt.Errorf("save snapshot: %w", err)
-	}
-	return nil
-}
-
 // recordElsewhere records a snapshot in the snapshots directory too, so that it counts like one that is stored there.
 func recordElsewhere(s *observe.Observer, saved view.Saved) {
 	if os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700) == nil {
-		_ = writeSnapshotRecord(s.StateDir().RecordOfSnapshotElsewhere(s.Now()), saved) // best effort
+		if snapshotfile.WriteRecord(s.StateDir().RecordOfSnapshotElsewhere(s.Now()), saved) == nil { // best effort
+			s.StateDir().ForgetOlderSnapshots(saved)
+		}
 	}
 }
 

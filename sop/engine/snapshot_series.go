@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/backupdir"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -35,11 +38,27 @@ func saveToSeries(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot,
 	if !hidesBetterOne {
 		recordElsewhere(s, saved)
 	}
-	if answer, err = withProof(ctx, s, a, saved, answer); err != nil {
-		return answer, err
+	answer, unproven := withProof(ctx, s, a, saved, answer)
+	if ctx.Err() != nil {
+		return answer, cmp.Or(unproven, ctx.Err())
+	}
+	// Also after a failed proof, or a timer would fill the disk.
+	answer, loss, err := deleteExpiredBackups(s, dir, saved, a.Keep, answer)
+	switch {
+	case unproven != nil || err != nil:
+		return answer, errors.Join(unproven, err)
+	case saved.Comparison.Dispute() != "":
+		return answer, warningOfDifferences(saved)
 	}
 	s.Run().SavedBackup.Store(&saved)
-	return deleteExpiredBackups(s, dir, saved, a.Keep, answer)
+	return answer, asWarnings(warningOfDifferences(saved), warningOfLoss(loss))
+}
+
+func warningOfLoss(loss *view.LossBetweenBackups) error {
+	if loss == nil {
+		return nil
+	}
+	return fmt.Errorf("%s. That backup and those before it stay until you delete them", loss)
 }
 
 // receiveBackup writes the record before the file gets its name, because a file without one would never be deleted.
@@ -52,7 +71,7 @@ func receiveBackup(ctx context.Context, s *observe.Observer, dir *backupdir.Lock
 	if saved.Series, err = dir.NextInSeries(saved, d.part); err != nil {
 		return saved, err
 	}
-	if err := writeSnapshotRecord(saved.Path+".json", saved); err != nil {
+	if err := snapshotfile.WriteRecord(saved.Path+".json", saved); err != nil {
 		return saved, err
 	}
 	if _, err := d.commit(); err != nil {
@@ -61,29 +80,31 @@ func receiveBackup(ctx context.Context, s *observe.Observer, dir *backupdir.Lock
 	return saved, nil
 }
 
-func deleteExpiredBackups(s *observe.Observer, dir *backupdir.Locked, saved view.Saved, keep int, answer string) (string, error) {
+func deleteExpiredBackups(
+	s *observe.Observer, dir *backupdir.Locked, saved view.Saved, keep int, answer string,
+) (_ string, loss *view.LossBetweenBackups, _ error) {
 	all, err := backupdir.List(filepath.Dir(saved.Path))
 	if err != nil {
-		return answer, err
+		return answer, nil, err
 	}
 	own := backupdir.OfCluster(all, saved.ClusterID)
+	if loss = backupdir.LastLoss(own); loss != nil {
+		if err := dir.RecordLoss(*loss); err != nil {
+			return answer, loss, err
+		}
+	}
 	restoring := s.StateDir().ReadRestoreRecord()
 	isInUse := func(b backupdir.Backup) bool {
 		return restoring != nil && !restoring.Done && restoring.SHA256 == b.SHA256
 	}
 	expired := slices.DeleteFunc(backupdir.Expired(own, keep), isInUse)
-	paths := map[string]bool{}
-	for _, b := range expired {
-		paths[b.Path] = true
-	}
-	s.StateDir().ForgetSnapshots(paths) // first, because no later run would find the record of a deleted backup
 	for _, b := range expired {
 		if err := dir.Delete(b); err != nil {
-			return answer, fmt.Errorf("%s is saved, but an old backup cannot be deleted: %w", saved.Path, err)
+			return answer, loss, fmt.Errorf("%s is saved, but an old backup cannot be deleted: %w", saved.Path, err)
 		}
 	}
 	if err := dir.RemoveOrphanedRecords(saved.ClusterID); err != nil {
-		return answer, fmt.Errorf("%s is saved, but an old record cannot be deleted: %w", saved.Path, err)
+		return answer, loss, fmt.Errorf("%s is saved, but an old record cannot be deleted: %w", saved.Path, err)
 	}
 	if len(expired) > 0 {
 		answer += "; deleted " + textfmt.Pluralize(len(expired), "older backup")
@@ -91,8 +112,5 @@ func deleteExpiredBackups(s *observe.Observer, dir *backupdir.Locked, saved view
 	if others := len(all) - len(own); others > 0 && keep > 0 {
 		answer += "; left " + textfmt.Pluralize(others, "backup") + " of other or former clusters"
 	}
-	if loss := backupdir.LastLoss(own); loss != nil {
-		return answer, harmlessFailure{fmt.Errorf("%s. That backup and those before it stay until you delete them", loss)}
-	}
-	return answer, nil
+	return answer, loss, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/state/backupdir"
+	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -28,7 +29,7 @@ func writeSeries(t *testing.T, dir string, keys ...int) (all []view.Saved) {
 			Series: &view.Series{File: name, Number: i + 1, Generation: 1},
 		}
 		require.NoError(t, os.WriteFile(saved.Path, sum[:], 0o600))
-		require.NoError(t, writeSnapshotRecord(saved.Path+".json", saved))
+		require.NoError(t, snapshotfile.WriteRecord(saved.Path+".json", saved))
 		all = append(all, saved)
 	}
 	return all
@@ -41,8 +42,9 @@ func TestBackupThatTheWarningOfLostKeysNamesStays(t *testing.T) {
 	require.NoError(t, err)
 	defer dir.Unlock()
 
-	_, warning := deleteExpiredBackups(newStubRun(t, Voters(1).View()).observer, dir, all[2], 1, "")
-	require.ErrorContains(t, warning, all[0].Path)
+	_, loss, err := deleteExpiredBackups(newStubRun(t, Voters(1).View()).observer, dir, all[2], 1, "")
+	require.NoError(t, err)
+	require.ErrorContains(t, warningOfLoss(loss), all[0].Path)
 	require.FileExists(t, all[0].Path)
 	require.NoFileExists(t, all[1].Path)
 }

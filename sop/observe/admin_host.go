@@ -66,6 +66,7 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 		s.readIssuedCerts(a, v.MemberName(h))
 	}
 	a.Snapshot = state.NewestSnapshot(cmp.Or(s.LastObservation().ClusterID(), a.ClusterID), s.Now())
+	a.Outvoted = state.ReadOutvoted()
 	a.LastSeenCopy = state.ReadProgress(a.Snapshot)
 	a.LastSeenAuth = state.ReadLastSeenAuth(a.ClusterID)
 	if scope.ChosenSnapshot != "" {

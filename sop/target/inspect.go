@@ -53,6 +53,16 @@ func inspectTargets() []Target {
 		},
 		See: "operating/troubleshooting.md", Site: true,
 	}, {
+		Name: "history", Summary: "lists who has changed what and when, or the backups, and contacts no host",
+		About: "It reads the journals of this admin host, and leaves out backups and runs that had nothing to do. " +
+			"A host's own log has a line for each run that has changed it, from any admin host.",
+		Flags: []Flag{
+			boolean("backups").about("list the backups instead, with their age, size and proof"),
+			boolean("json").about("print one line of JSON for each entry"),
+		},
+		Examples: []string{"etcdrill history", "etcdrill history -backups"},
+		See:      "operating/monitoring.md", Alone: true,
+	}, {
 		Name:     "inventory:check",
 		Summary:  "prints the members, clients and variables of the inventory with their origin, and contacts no host",
 		About:    "It gives the file and line of each value, and lists all errors and warnings.",

@@ -15,13 +15,13 @@ func (t Target) IsImportable() bool {
 
 // ReadsInventory reports whether the target works on the inventory that INVENTORY or -i selects.
 func (t Target) ReadsInventory() bool {
-	return t.Site || t.Name == "inventory:check" || t.Name == "sudoers"
+	return t.Site || slices.Contains([]string{"inventory:check", "sudoers", "history"}, t.Name)
 }
 
 // OnlyReads reports whether a call changes no cluster and no lab. A target that is not listed here counts as a change.
 func (t Target) OnlyReads(given Flags) bool {
 	switch t.Name {
-	case "status", "alarm:list", "inventory:check", "inventory:init", "sudoers", "lab:list", "lab:logs", "lab:doctor",
+	case "status", "history", "alarm:list", "inventory:check", "inventory:init", "sudoers", "lab:list", "lab:logs", "lab:doctor",
 		"fault:list", "scenario:list", "help", "version", "completion":
 		return true
 	case "clientEnv":

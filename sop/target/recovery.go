@@ -20,7 +20,7 @@ func recoveryTargets() []Target {
 			text("from").about("save the data on one host. HOST saves its member's data, whether it runs or not. "+
 				"HOST:PATH saves one database file"),
 			positive("keep").about("with DIR/: afterwards, delete all but this many of the cluster's backups there"),
-			boolean("prove").about("restore the file into a throwaway member on this host, and compare it with its source").
+			boolean("prove").about("restore the file into a throwaway member on this host, and compare it with its source and another voter").
 				more("If FILE exists, it is only proven, and no cluster is contacted"),
 		),
 		Examples: []string{

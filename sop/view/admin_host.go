@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
@@ -106,8 +105,10 @@ type AdminView struct {
 	UnfinishedRun UnfinishedRun
 	// UnfinishedRunbooks is set by diagnose.Examine.
 	UnfinishedRunbooks []UnfinishedRunbook
-	// LossBetweenBackups is set by diagnose.Examine.
+	// LossBetweenBackups and SkippedBackups are set by diagnose.Examine.
 	LossBetweenBackups *LossBetweenBackups
+	SkippedBackups     []SkippedBackup
+	Outvoted           []OutvotedMember // by the comparisons of backups
 	// FailedRun is the last run, if it has failed; only package diagnose sets it.
 	FailedRun FailedRun
 	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
@@ -145,26 +146,6 @@ type Program struct {
 	Modified time.Time
 }
 
-// A Series is the place of a backup among those of its cluster in one directory.
-type Series struct {
-	File   string `json:"file"`   // the name that etcdrill gave it
-	Number int    `json:"number"` // rises with each backup
-	// Generation rises if a backup does not continue the history of the one before it.
-	Generation int    `json:"generation"`
-	LastWrite  uint32 `json:"last_write"` // checksum of the writes at its revision
-}
-
-// A LossBetweenBackups is two backups of a Series, of which the newest lacks the history or most keys of the other.
-type LossBetweenBackups struct{ Before, Newest Saved }
-
-func (l LossBetweenBackups) String() string {
-	had, has := textfmt.Pluralize(l.Before.Keys, "key"), textfmt.Pluralize(l.Newest.Keys, "key")
-	if l.Before.Series.Generation != l.Newest.Series.Generation {
-		return fmt.Sprintf("the cluster may have lost data: its history does not continue that of %s, which has %s", l.Before.Path, had)
-	}
-	return fmt.Sprintf("the cluster may have lost data: its newest backup has %s, and %s has %s", has, l.Before.Path, had)
-}
-
 // StoreRevision is the revision of a member that has the snapshot's data. A compaction may have removed the last write.
 func (s Saved) StoreRevision() int64 { return max(s.Revision, s.Compacted, 1) }
 
@@ -188,6 +169,8 @@ type Saved struct {
 	Compacted int64     `json:"compact_revision,omitempty"`
 	// SourceHash is the source member's hash of the keys at the snapshot's revision; nil if it was not asked.
 	SourceHash *uint32 `json:"source_hash,omitempty"`
+	// Comparison is zero if no other voter was asked for its keys at that revision, or could answer.
+	Comparison Comparison `json:"comparison,omitzero"`
 	// Series is set for a backup that etcdrill has named, in a directory of backups.
 	Series *Series `json:"series,omitempty"`
 	// Survivor is set if it comes from the most advanced member after the quorum was lost.

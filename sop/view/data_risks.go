@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
@@ -15,6 +16,12 @@ import (
 // DivergenceEvidence returns the evidence that the member on a host disagrees with a majority of the
 // voters, or nil.
 func DivergenceEvidence(v View, name string) error {
+	if m, isListed := v.At(name); isListed {
+		if record, differs := v.WasOutvoted(m.ID); differs {
+			return fmt.Errorf("the data of the member on %s is corrupt: at revision %d, the backup of %s found other keys there than on a majority of the voters",
+				name, record.Revision, record.Time.UTC().Format(time.RFC3339))
+		}
+	}
 	members := RunningCopies(v)
 	for _, c := range members {
 		if c.Host != name || !c.Voter {

@@ -19,7 +19,7 @@ import (
 
 var debPackage = flag.String("deb", "", "the package that TestTimers installs, as .ci/release builds it")
 
-// TestTimers installs the package on a host with systemd, and follows the manual there. That host has no Prometheus.
+// TestTimers installs the package on a host with systemd, and follows the manual there. That host has no vmalert.
 func TestTimers(t *testing.T) {
 	if *debPackage == "" {
 		t.Skip("it needs a package: -deb=FILE")
@@ -31,13 +31,13 @@ func TestTimers(t *testing.T) {
 	s.write(t)
 	s.copyInventoryTo(t, admin)
 	s.upload(t, admin, *debPackage, "/tmp/etcdrill.deb")
-	s.sh(t, admin, "dpkg -i /tmp/etcdrill.deb && mkdir -p /var/lib/prometheus/node-exporter /etc/prometheus/rules")
+	s.sh(t, admin, "dpkg -i /tmp/etcdrill.deb && mkdir -p /var/lib/node_exporter/textfile /infra/rules")
 	require.Empty(t, s.sh(t, admin, "systemctl list-timers --all --no-legend 'etcdrill-*'"))
 
 	page := repository.ReadFile(t, "docs/operating/monitoring.md")
 	commands := regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindStringSubmatch(page)
 	for _, command := range strings.Split(commands[1], "\n") {
-		if command != "sudo systemctl reload prometheus" {
+		if command != "sudo systemctl restart vmalert" {
 			s.sh(t, admin, "su dba -c '"+command+"'")
 		}
 	}
@@ -51,7 +51,7 @@ func TestTimers(t *testing.T) {
 	require.Empty(t, s.sh(t, admin, "systemctl list-units --failed --no-legend 'etcdrill-*'"))
 
 	checkAgain := func() string {
-		return s.sh(t, admin, "systemctl start etcdrill-check@dba && runuser -u nobody cat /var/lib/prometheus/node-exporter/etcdrill.prom")
+		return s.sh(t, admin, "systemctl start etcdrill-check@dba && runuser -u nobody cat /var/lib/node_exporter/textfile/etcdrill.prom")
 	}
 	metrics := checkAgain()
 	require.Regexp(t, `needs_action\S* 0`, metrics)
@@ -81,11 +81,12 @@ func (s *site) copyInventoryTo(t *testing.T, was string) {
 	content, err := os.ReadFile(inventory)
 	require.NoError(t, err)
 	key := regexp.MustCompile(`ansible_ssh_private_key_file: (.*)`).FindStringSubmatch(string(content))
-	s.upload(t, was, key[1], "/home/dba/.ssh/id_ed25519")
+	s.upload(t, was, key[1], home+"/keys/deploy") // only ansible.cfg names it, by a relative path
+	s.put(t, was, home+"/ansible.cfg", "dba", "600", "[defaults]\nremote_user = dba\nprivate_key_file = keys/deploy\n")
 	for _, name := range []string{"files/pki/ca/ca.crt", "files/pki/ca/ca.key"} {
 		s.upload(t, was, filepath.Join(filepath.Dir(inventory), name), home+"/"+name)
 	}
-	content = regexp.MustCompile(`(?m)^(#| *ansible_ssh_).*\n`).ReplaceAll(content, nil)
+	content = regexp.MustCompile(`(?m)^(#| *ansible_ssh_| *ansible_user).*\n`).ReplaceAll(content, nil)
 	s.put(t, was, home+"/pigsty.yml", "dba", "600", string(content))
-	s.sh(t, was, "ssh-keyscan "+strings.Join(s.of(h10, h11, h12), " ")+" >/home/dba/.ssh/known_hosts && chown -R dba /home/dba")
+	s.sh(t, was, "mkdir -p /home/dba/.ssh && ssh-keyscan "+strings.Join(s.of(h10, h11, h12), " ")+" >/home/dba/.ssh/known_hosts && chown -R dba /home/dba")
 }

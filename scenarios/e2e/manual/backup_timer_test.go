@@ -59,7 +59,12 @@ func TestScheduledBackups(t *testing.T) {
 		require.Regexp(t, line, metrics)
 	}
 
+	require.Regexp(t, `proven .*etcdrill-\d+T`, must("etcdrill history -backups"))
+	require.Regexp(t, `@\S+ etcdrill createCluster .*result: done`, must("etcdrill history"))
 	good := backups()
+	skipped := must("cp " + good[1] + " whole && truncate -s 100 " + good[1] + " && " + check + "; cp whole " + good[1])
+	require.Contains(t, skipped, `id="backup-skipped"`)
+	require.Regexp(t, `last_proven_backup_timestamp_seconds\S* [1-9]`, skipped)
 	requireDamageFailsProof(t, good[0], shell)
 	must("etcdrill lab:exec 'etcdctl del /greeting'")
 	for range 3 {

@@ -42,6 +42,7 @@ func snapshotOf(t *testing.T, s state) []byte { return compactedSnapshotOf(t, s,
 // compactedSnapshotOf keeps only the first write of those before a revision.
 func compactedSnapshotOf(t *testing.T, s state, compacted int64) []byte {
 	path := filepath.Join(t.TempDir(), "db")
+	defer os.RemoveAll(filepath.Dir(path))
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	require.NoError(t, err)
 	require.NoError(t, db.Update(func(tx *bbolt.Tx) error {
@@ -73,6 +74,11 @@ func save(t *testing.T, path string, keep int, s state) view.Saved {
 
 func saveCompacted(t *testing.T, path string, keep int, s state, compacted int64) view.Saved {
 	t.Helper()
+	return saveCompared(t, path, keep, s, compacted, view.Comparison{})
+}
+
+func saveCompared(t *testing.T, path string, keep int, s state, compacted int64, c view.Comparison) view.Saved {
+	t.Helper()
 	dir, err := backupdir.Lock(t.Context(), path)
 	require.NoError(t, err)
 	defer dir.Unlock()
@@ -83,6 +89,7 @@ func saveCompacted(t *testing.T, path string, keep int, s state, compacted int64
 	saved, err := snapshotfile.VerifySnapshot(file)
 	require.NoError(t, err)
 	saved.ClusterID, saved.Keys, saved.Compacted = s.cluster, s.keys, compacted
+	saved.Comparison = c
 	saved.Series, err = dir.NextInSeries(saved, bytes.NewReader(content))
 	require.NoError(t, err)
 	record, err := json.Marshal(saved)
@@ -91,6 +98,9 @@ func saveCompacted(t *testing.T, path string, keep int, s state, compacted int64
 
 	all, err := backupdir.List(path)
 	require.NoError(t, err)
+	if loss := backupdir.LastLoss(backupdir.OfCluster(all, s.cluster)); loss != nil {
+		require.NoError(t, dir.RecordLoss(*loss))
+	}
 	for _, b := range backupdir.Expired(backupdir.OfCluster(all, s.cluster), keep) {
 		require.NoError(t, dir.Delete(b))
 	}
@@ -114,12 +124,13 @@ func TestWhichBackupsStay(t *testing.T) {
 		stay   []int64
 		newest int64 // for a restore of cluster 1; 0 if none is chosen
 	}{
-		"the cluster goes on":          {func(n int64) state { return healthy(30 + n) }, []int64{33, 34}, 34},
-		"nothing is written":           {func(int64) state { return healthy(30) }, []int64{30, 30}, 30},
-		"some keys are deleted":        {func(n int64) state { return state{1, 30 + n, 4, ""} }, []int64{33, 34}, 34},
-		"most keys are deleted":        {func(n int64) state { return state{1, 30 + n, 3, ""} }, []int64{20, 30, 33, 34}, 0},
-		"all keys are deleted":         {func(n int64) state { return state{1, 30 + n, 0, ""} }, []int64{20, 30, 33, 34}, 30},
-		"a restore has changed its ID": {func(n int64) state { return state{2, 100 + n, 8, ""} }, []int64{20, 30, 103, 104}, 30},
+		"the cluster goes on":                           {func(n int64) state { return healthy(30 + n) }, []int64{33, 34}, 34},
+		"nothing is written":                            {func(int64) state { return healthy(30) }, []int64{30, 30}, 30},
+		"some keys are deleted":                         {func(n int64) state { return state{1, 30 + n, 4, ""} }, []int64{33, 34}, 34},
+		"most keys are deleted":                         {func(n int64) state { return state{1, 30 + n, 3, ""} }, []int64{20, 30, 33, 34}, 0},
+		"most keys are deleted, and others are written": {func(n int64) state { return state{1, 30 + n, int(3 * n), ""} }, []int64{20, 30, 33, 34}, 0},
+		"all keys are deleted":                          {func(n int64) state { return state{1, 30 + n, 0, ""} }, []int64{20, 30, 33, 34}, 30},
+		"a restore has changed its ID":                  {func(n int64) state { return state{2, 100 + n, 8, ""} }, []int64{20, 30, 103, 104}, 30},
 		"it is installed again with its ID, and passes the old revision later": {
 			func(n int64) state { return state{1, 25 * n, 8, ""} }, []int64{20, 30, 75, 100}, 0},
 		"it is installed again with its ID, and has passed the old revision already": {
@@ -134,7 +145,7 @@ func TestWhichBackupsStay(t *testing.T) {
 				save(t, dir, 2, c.later(n+1))
 			}
 			require.Equal(t, c.stay, revisionsIn(t, dir))
-			newest, err := backupdir.Newest(dir, 1)
+			newest, _, err := backupdir.Newest(dir, 1)
 			require.Equal(t, c.newest, newest.Revision)
 			require.Equal(t, c.newest == 0, err != nil, "%v", err)
 		})
@@ -221,6 +232,33 @@ func TestDamagedBackupReplacesNone(t *testing.T) {
 	require.Equal(t, []int64{10, 30}, revisionsIn(t, dir))
 }
 
+func TestOneBadFileHidesNoOther(t *testing.T) {
+	for why, spoil := range map[string]func(file string) error{
+		"moved or deleted": os.Remove,
+		"has changed":      func(file string) error { return os.Truncate(file, 100) },
+		"its record":       func(file string) error { return os.Truncate(file+".json", 10) },
+		"sha256": func(file string) error {
+			content, err := os.ReadFile(file)
+			content[len(content)/2] ^= 1
+			return errors.Join(err, os.WriteFile(file, content, 0o600))
+		},
+	} {
+		dir := t.TempDir()
+		good := save(t, dir, 2, healthy(20))
+		bad := save(t, dir, 2, healthy(10+good.Revision))
+		require.NoError(t, spoil(bad.Path))
+		newest, skipped, err := backupdir.Newest(dir, 1)
+		require.NoError(t, err)
+		require.Equal(t, good.Path, newest.Path)
+		if why == "its record" { // only the name shows its age, and this clock goes back
+			skipped = backupdir.SkippedAfter(dir, view.Saved{}, backupdir.Verify)
+		}
+		require.Len(t, skipped, 1, why)
+		require.Contains(t, skipped[0].String(), bad.Path)
+		require.Contains(t, skipped[0].String(), why)
+	}
+}
+
 func TestRemainsOfKilledRunsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	old := save(t, dir, 1, healthy(10)).Path
@@ -245,14 +283,14 @@ func TestSecondRunWaits(t *testing.T) {
 
 func TestNewestDoesNotGuessTheCluster(t *testing.T) {
 	dir := t.TempDir()
-	_, err := backupdir.Newest(dir, 0)
-	require.ErrorContains(t, err, "has no backup")
+	_, _, err := backupdir.Newest(dir, 0)
+	require.ErrorContains(t, err, "has no valid backup")
 	first := save(t, dir, 1, healthy(10))
-	only, err := backupdir.Newest(dir, 3)
+	only, _, err := backupdir.Newest(dir, 3)
 	require.NoError(t, err)
 	require.Equal(t, first.Path, only.Path)
 	second := save(t, dir, 1, state{cluster: 2, revision: 20, keys: 1})
-	_, err = backupdir.Newest(dir, 3)
+	_, _, err = backupdir.Newest(dir, 3)
 	require.ErrorContains(t, err, first.Path)
 	require.ErrorContains(t, err, second.Path)
 }
@@ -265,7 +303,7 @@ func TestProofs(t *testing.T) {
 		return err
 	}
 	newestRevision := func() int64 {
-		b, err := backupdir.Newest(dir, 1)
+		b, _, err := backupdir.Newest(dir, 1)
 		require.NoError(t, err)
 		return b.Revision
 	}

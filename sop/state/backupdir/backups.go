@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -31,22 +33,39 @@ func NewName(now time.Time, random io.Reader) (string, error) {
 // A Backup is a file that etcdrill has saved to the directory.
 type Backup struct {
 	view.Saved
-	IsProven, HasFailedProof bool
+	IsProven bool
+	Problem  string // why it has failed its proof, or which voters contradict it; empty if neither
+}
+
+// IsValid reports whether nothing is known against the content of a backup.
+func (b Backup) IsValid() bool { return b.Problem == "" }
+
+// Read adds the proof to the record of any snapshot, and reports whether the file and the record beside it are in place.
+func Read(saved view.Saved) (b Backup, isInPlace bool) {
+	beside, err := snapshotfile.ReadRecord(saved.Path)
+	hasRecord := err == nil && beside.SHA256 == saved.SHA256
+	needsNoRecord := saved.Series == nil && errors.Is(err, fs.ErrNotExist)
+	return withProof(saved), (hasRecord || needsNoRecord) && IsUnchanged(saved)
+}
+
+func withProof(saved view.Saved) Backup {
+	b := Backup{Saved: saved, Problem: saved.Comparison.Dispute()}
+	if proof, found := snapshotfile.ProofOf(saved); found {
+		b.IsProven = proof.Passed
+		if !proof.Passed {
+			b.Problem = "it has failed its proof: " + proof.Problem
+		}
+	}
+	return b
 }
 
 // List returns the backups of all clusters in a directory. Those of one cluster are sorted oldest first.
 func List(dir string) (all []Backup, err error) {
 	records, err := readRecords(dir)
 	for _, saved := range records {
-		if !isUnchanged(saved) {
-			continue
+		if IsUnchanged(saved) {
+			all = append(all, withProof(saved))
 		}
-		b := Backup{Saved: saved}
-		if proof, found := snapshotfile.ProofOf(saved); found {
-			b.IsProven = proof.Passed
-			b.HasFailedProof = !proof.Passed
-		}
-		all = append(all, b)
 	}
 	return all, err
 }
@@ -72,9 +91,14 @@ func readRecords(dir string) (all []view.Saved, err error) {
 	return all, nil
 }
 
-// isUnchanged reports whether a backup is a regular file with the recorded size and the recorded checksum at its end.
-func isUnchanged(saved view.Saved) bool {
-	info, err := os.Lstat(saved.Path)
+// IsUnchanged reports whether a backup is a regular file with the recorded size and the recorded checksum at its end.
+// In a directory of backups, a symbolic link is the user's.
+func IsUnchanged(saved view.Saved) bool {
+	stat := os.Stat
+	if saved.Series != nil {
+		stat = os.Lstat
+	}
+	info, err := stat(saved.Path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() != saved.Bytes {
 		return false
 	}

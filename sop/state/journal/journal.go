@@ -51,6 +51,8 @@ type Record struct {
 	State     State       `json:"state"`
 	Detail    string      `json:"detail,omitempty"`
 	Act       string      `json:"act,omitempty"`
+	// Invocation is in the first record of a run.
+	Invocation *Invocation `json:"invocation,omitempty"`
 	// ActKind and ActHost are set wherever Act is: see KindOf and HostOfAct.
 	ActKind plan.ActKind `json:"act_kind,omitempty"`
 	ActHost string       `json:"act_host,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
@@ -30,13 +31,19 @@ type Proof struct {
 	// HasSourceHash is set if Hash was compared with the source member's. Otherwise only the SHA-256 that this
 	// member has computed vouches for the content.
 	HasSourceHash bool `json:"compared_with_source_hash"`
+	// ComparedWith are the hosts of the other voters that had the same keys when the snapshot was taken.
+	ComparedWith []string `json:"compared_with,omitempty"`
 }
 
 func (p Proof) String() string {
+	text := fmt.Sprintf("proven: a restored member has revision %d, and the file has the source's SHA-256", p.Revision)
 	if p.HasSourceHash {
-		return fmt.Sprintf("proven: a restored member has the source's revision %d and hash %d", p.Revision, p.Hash)
+		text = fmt.Sprintf("proven: a restored member has the source's revision %d and hash %d", p.Revision, p.Hash)
 	}
-	return fmt.Sprintf("proven: a restored member has revision %d, and the file has the source's SHA-256", p.Revision)
+	if len(p.ComparedWith) == 0 {
+		return text + "; no other voter has been compared with it, so a value that was wrong on the source would not show"
+	}
+	return text + "; the keys are the same on " + strings.Join(p.ComparedWith, ", ")
 }
 
 // Prove restores a backup, compares the result with its source, and records that beside it. An error of the
@@ -68,12 +75,15 @@ func tryRestore(ctx context.Context, backup string, restore Throwaway) (Proof, e
 	if saved.NoChecksum {
 		return Proof{}, fmt.Errorf("%w: it has no checksum, so damage to it cannot be detected", ErrSnapshot)
 	}
+	if dispute := saved.Comparison.Dispute(); dispute != "" {
+		return Proof{}, fmt.Errorf("%w: %s", ErrSnapshot, dispute)
+	}
 	plain, _, remove, err := plainSnapshot(ctx, backup)
 	if err != nil {
 		return Proof{}, err
 	}
 	defer remove()
-	p := Proof{SHA256: saved.SHA256, HasSourceHash: saved.SourceHash != nil}
+	p := Proof{SHA256: saved.SHA256, HasSourceHash: saved.SourceHash != nil, ComparedWith: saved.Comparison.Agree}
 	p.Revision, p.Hash, err = restore(ctx, plain)
 	switch {
 	case err != nil:

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -54,6 +55,18 @@ func DescribeSnapshot(f io.ReaderAt, sum *datadir.TrailerCheck, strict bool) (vi
 	saved := view.Saved{Bytes: sums.Bytes, SHA256: sums.Backend, FileSHA: sums.File, Revision: b.Revision, Index: b.Index, Keys: b.Keys,
 		Compacted: b.Compacted, Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth.On, Leaders: b.Leaders}
 	return view.WithSnapshotAuth(view.WithPatroniKeys(saved, b.Patroni), b.Auth), nil
+}
+
+// WriteRecord stores what is known of a snapshot in a file.
+func WriteRecord(path string, saved view.Saved) error {
+	b, err := json.MarshalIndent(saved, "", "  ")
+	if err == nil {
+		err = atomicfile.Write(path, append(b, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("record the snapshot: %w", err)
+	}
+	return nil
 }
 
 // ReadRecord reads the JSON record next to a snapshot. On error it returns the zero Saved.
@@ -106,7 +119,7 @@ func ReadSnapshot(path string) (view.Saved, error) {
 	}
 	saved.Taken, saved.From, saved.ClusterID, saved.Version, saved.Survivor = beside.Taken, beside.From, beside.ClusterID, beside.Version, beside.Survivor
 	saved.Behind = beside.Behind
-	saved.SourceHash = beside.SourceHash
+	saved.SourceHash, saved.Comparison = beside.SourceHash, beside.Comparison
 	if beside.Survivor { // the snapshot file has only one member
 		saved.PeerURLs = beside.PeerURLs
 	}

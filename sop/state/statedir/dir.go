@@ -79,7 +79,8 @@ func (d Dir) RecordClusterID(id uint64) error {
 
 // A record is a state file in JSON that counts as missing if it cannot be read.
 type record interface {
-	progressRecord | view.CertRecord | view.ClientRecord | view.Restoring | view.Seed | view.LostHost | []view.AddressChange | []view.KeptKey
+	progressRecord | view.CertRecord | view.ClientRecord | view.Restoring | view.Seed | view.LostHost | []view.AddressChange | []view.KeptKey |
+		[]view.OutvotedMember
 }
 
 // readRecord returns nil if the record is missing.

@@ -4,50 +4,129 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// History reads the journals of this group's runs.
+// History reads the journals of this group's runs, except those of snapshot. Those change nothing, and a timer makes
+// thousands of them.
 func (d Dir) History() journal.History {
 	history, _ := d.HistoryAndDamage()
 	return history
 }
 
 // HistoryAndDamage is History, and describes each journal that cannot be read in full.
-func (d Dir) HistoryAndDamage() (journal.History, []string) { return d.readHistory("*") }
+func (d Dir) HistoryAndDamage() (journal.History, []string) {
+	journals, damage := d.readJournals(d.runsWhere(func(name string) bool { return !d.isBackupRun(name) }))
+	return historyOf(journals), damage
+}
 
 // HistoryOf reads the journals of this group's runs of one target. That leaves out rehearsals,
 // which may be stored in the same directory, because their names contain no target.
 func (d Dir) HistoryOf(target string) journal.History {
-	history, _ := d.readHistory("*-" + target + "*")
+	names := d.runsWhere(func(name string) bool { return strings.Contains(name, "-"+target) })
+	if target == string(advice.TargetSnapshot) {
+		names = names[max(0, len(names)-backupRunsToRead):]
+	}
+	journals, _ := d.readJournals(names)
+	return historyOf(journals)
+}
+
+// Summaries describes this group's runs except those of snapshot, and each journal that cannot be read in full.
+func (d Dir) Summaries() (all []journal.Summary, damage []string) {
+	hasTarget := func(name string) bool { return strings.Contains(name, "-") }
+	journals, damage := d.readJournals(d.runsWhere(func(name string) bool { return hasTarget(name) && !d.isBackupRun(name) }))
+	for _, records := range journals {
+		all = append(all, journal.Summarize(records))
+	}
+	return all, damage
+}
+
+const (
+	// BackupRunsToKeep is how many journals of snapshot stay: those of about a week of hourly backups.
+	BackupRunsToKeep = 200
+	// backupRunsToRead is enough to find an interrupted one.
+	backupRunsToRead = 20
+	latestRun        = "latest"
+)
+
+// isBackupRun reports whether a directory in RunsDir is that of a run of snapshot.
+func (d Dir) isBackupRun(name string) bool {
+	if name == latestRun {
+		name, _ = os.Readlink(filepath.Join(d.RunsDir(), name)) // anything else there is no backup
+	}
+	_, target, _ := strings.Cut(name, "-")
+	return target == string(advice.TargetSnapshot)
+}
+
+// PruneBackupRuns deletes the journals of snapshot but the last ones. That of a rescue from a failed cluster stays.
+func (d Dir) PruneBackupRuns() {
+	names := d.runsWhere(func(name string) bool { return name != latestRun && d.isBackupRun(name) })
+	for _, name := range names[:max(0, len(names)-BackupRunsToKeep)] {
+		records, _ := readRun(d.journalOf(name)) // a damaged one is of no use
+		if slices.ContainsFunc(records, isNoRoutineBackup) {
+			continue
+		}
+		_ = os.Remove(d.journalOf(name)) // it only takes space
+		_ = os.Remove(filepath.Join(d.RunsDir(), name))
+	}
+}
+
+func isNoRoutineBackup(r journal.Record) bool {
+	isSnapshot := strings.HasPrefix(r.Procedure, string(advice.TargetSnapshot)+" ")
+	return !isSnapshot || textfmt.ContainsAny(r.Procedure, " -survivors", " -from=")
+}
+
+// runsWhere returns the names of some runs, which sort by start time. It opens none of them.
+func (d Dir) runsWhere(isWanted func(name string) bool) []string {
+	dir, err := os.Open(d.RunsDir())
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(-1) // it returns those that it has read
+	names = slices.DeleteFunc(names, func(name string) bool { return !isWanted(name) })
+	slices.Sort(names)
+	return names
+}
+
+func (d Dir) journalOf(run string) string { return filepath.Join(d.RunsDir(), run, "journal.jsonl") }
+
+func historyOf(journals [][]journal.Record) (history journal.History) {
+	for _, records := range journals {
+		history = append(history, journal.SplitRuns(records)...)
+	}
 	return history
 }
 
-// readHistory reads the runs whose names match a pattern. It leaves out the runs of other
-// inventory groups, which share the directory.
-func (d Dir) readHistory(pattern string) (history journal.History, damage []string) {
-	for _, name := range GlobIn(d.RunsDir(), pattern+"/journal.jsonl") { // names sort by start time
+// readJournals leaves out the runs of other inventory groups, which share the directory.
+func (d Dir) readJournals(runs []string) (journals [][]journal.Record, damage []string) {
+	for _, run := range runs {
+		name := d.journalOf(run)
 		records, err := readRun(name)
 		if len(records) > 0 && cmp.Or(records[0].Group, d.Group) != d.Group {
 			continue
 		}
 		if len(records) > 0 {
-			history = append(history, journal.SplitRuns(records)...)
+			journals = append(journals, records)
 		}
-		isLink := filepath.Base(filepath.Dir(name)) == "latest"
-		if err != nil && !isLink {
+		hasNoJournal := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+		if err != nil && !hasNoJournal && run != latestRun {
 			damage = append(damage, fmt.Sprintf("%s: %v; a change of members that it records may be missed, "+
 				"so check the members with status, then repair or delete that file", name, err))
 		}
 	}
-	return history, damage
+	return journals, damage
 }
 
 // readRun reads as much as it can of a journal.

@@ -68,7 +68,7 @@ func TestCutOff(t *testing.T) {
 // BenchmarkHistory measures what every command reads at its start, by the number of runs. Each run is a
 // snapshot to a file of another name, as from an hourly job.
 func BenchmarkHistory(b *testing.B) {
-	for _, runs := range []int{876, 8760} {
+	for _, runs := range []int{876, 26280} {
 		b.Run(fmt.Sprint(runs), func(b *testing.B) {
 			d := statedir.Dir{Path: b.TempDir()}
 			for hour := range runs {
@@ -86,7 +86,7 @@ func BenchmarkHistory(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				_, _, begun := d.History().Memberships()
-				require.Len(b, begun, runs)
+				require.Empty(b, begun)
 			}
 		})
 	}

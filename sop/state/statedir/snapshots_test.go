@@ -30,28 +30,9 @@ func recordBackups(t testing.TB, d statedir.Dir, n int) (records []string) {
 	return records
 }
 
-func TestOnlyTheNamedSnapshotsAreForgotten(t *testing.T) {
+func TestRoutineSnapshotsLeaveFewRecords(t *testing.T) {
 	d := statedir.Dir{Path: t.TempDir()}
-	records := recordBackups(t, d, 4)
-	d.ForgetSnapshots(map[string]bool{backupPath(0): true, backupPath(2): true})
-	require.Equal(t, []string{records[1], records[3]}, statedir.GlobIn(d.SnapshotsDir(), "*"))
-}
-
-// BenchmarkForgetSnapshots measures halving -keep, by the number of backups.
-func BenchmarkForgetSnapshots(b *testing.B) {
-	for _, backups := range []int{168, 1680} {
-		b.Run(fmt.Sprint(backups), func(b *testing.B) {
-			d := statedir.Dir{Path: b.TempDir()}
-			paths := map[string]bool{}
-			for hour := range backups / 2 {
-				paths[backupPath(hour)] = true
-			}
-			for b.Loop() {
-				b.StopTimer()
-				recordBackups(b, d, backups)
-				b.StartTimer()
-				d.ForgetSnapshots(paths)
-			}
-		})
-	}
+	records := recordBackups(t, d, 30)
+	d.ForgetOlderSnapshots(view.Saved{Path: backupPath(29)})
+	require.Equal(t, records[30-statedir.SnapshotsToKeep:], statedir.GlobIn(d.SnapshotsDir(), "*"))
 }

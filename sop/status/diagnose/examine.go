@@ -62,7 +62,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	v = s.ReadRoster(ctx, v)
 	v.OldMembers = s.FindOldMembers(ctx, first)
 	v.Admin.UnfinishedRunbooks = s.StateDir().UnfinishedRunbooks()
-	v.Admin.LossBetweenBackups = findLossBetweenBackups(v)
+	v = examineBackups(s.StateDir(), v)
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}

@@ -524,8 +524,8 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
 		"playbook-undoes-value", "member-name-shared", "member-inconsistent", "replication-slot-kept", "member-killed-repeatedly",
 		"postgres-paused", "postgres-without-patroni",
-		"runbook-unfinished",     // package runbook tests its advice
-		"keys-lost-since-backup", // and TestScheduledBackups this one's
+		"runbook-unfinished",                       // package runbook tests its advice
+		"keys-lost-since-backup", "backup-skipped", // and TestScheduledBackups theirs
 	}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")

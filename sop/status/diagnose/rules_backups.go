@@ -1,11 +1,16 @@
 package diagnose
 
 import (
-	"path/filepath"
+	"cmp"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/state/backupdir"
+	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -16,23 +21,60 @@ const lossIsNewsFor = 48 * time.Hour
 func backupRule() Rule {
 	return Rule{
 		ID: "keys-lost-since-backup", Severity: advice.SeverityWarning, detect: keysLostSinceBackup,
-		meaning: "The newest backup lacks the history or most keys of one from the last two days.",
+		meaning: "A backup has shown that the cluster has lost its history or most of its keys within the last two days.",
 		Cause:   advice.UnknownCauseWith("somebody may have deleted keys, or the members may have started without their data"),
 	}
 }
 
-// findLossBetweenBackups reads the directory of the newest backup, if that is one of a series.
-func findLossBetweenBackups(v view.View) *view.LossBetweenBackups {
-	newest := v.Admin.Snapshot
-	if newest == nil || newest.Series == nil || newest.ClusterID != v.ClusterID() {
+func skippedBackupRule() Rule {
+	return Rule{
+		ID: "backup-skipped", Severity: advice.SeverityWarning, detect: skippedBackups,
+		meaning: "The newest backup is damaged, has failed its proof, or is gone. One that is only gone is a note.",
+		Cause:   advice.UnknownCauseWith("the disk of the backups may be failing or full, or a program may have changed the files"),
+	}
+}
+
+// examineBackups checks the newest snapshot more closely than an observation does, and compares it with the others.
+func examineBackups(state statedir.Dir, v view.View) view.View {
+	verify := func(saved view.Saved) error {
+		if v.Linear && saved.Bytes > guard.MaxHashedSize { // a check every five minutes need not read gigabytes
+			return nil
+		}
+		return backupdir.Verify(saved)
+	}
+	own := cmp.Or(v.ClusterID(), v.Admin.ClusterID)
+	v.Admin.Snapshot = state.NewestSnapshotThat(own, v.Taken, func(b backupdir.Backup) bool { return verify(b.Saved) == nil })
+	used := cmp.Or(v.Admin.Snapshot, new(view.Saved))
+	for _, dir := range state.BackupDirs(own, v.Taken) {
+		v.Admin.SkippedBackups = append(v.Admin.SkippedBackups, backupdir.SkippedAfter(dir, *used, verify)...)
+	}
+	v.Admin.LossBetweenBackups = findLossBetweenBackups(state, v)
+	return v
+}
+
+func skippedBackups(v view.View) []advice.Finding {
+	skipped := v.Admin.SkippedBackups
+	if len(skipped) == 0 {
 		return nil
 	}
-	all, _ := backupdir.List(filepath.Dir(newest.Path)) // the next backup reports the error
-	loss := backupdir.LastLoss(backupdir.OfCluster(all, newest.ClusterID))
-	if loss == nil || v.Taken.Sub(loss.Before.Taken) > lossIsNewsFor {
-		return nil
+	f := advice.Finding{Message: strings.Join(textfmt.Strings(skipped), "; ")}
+	if !slices.ContainsFunc(skipped, func(b view.SkippedBackup) bool { return !b.IsGone }) {
+		f.Severity = advice.SeverityInfo
 	}
-	return loss
+	f.Instruct("Find out what has happened to those files. The next backup that succeeds ends this finding.")
+	return []advice.Finding{f}
+}
+
+// findLossBetweenBackups reads the cluster's directories of backups.
+func findLossBetweenBackups(state statedir.Dir, v view.View) *view.LossBetweenBackups {
+	for _, dir := range state.BackupDirs(v.ClusterID(), v.Taken) {
+		all, _ := backupdir.List(dir) // the next backup reports the error
+		loss := backupdir.LastLoss(backupdir.OfCluster(all, v.ClusterID()))
+		if loss != nil && v.Taken.Sub(loss.Before.Taken) <= lossIsNewsFor {
+			return loss
+		}
+	}
+	return nil
 }
 
 func keysLostSinceBackup(v view.View) []advice.Finding {

@@ -25,6 +25,7 @@ func copyRules() []Rule {
 		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{safeguard.MemberData, safeguard.LastCopy}, detect: notOnDisk,
 			Cause: advice.KnownCause("The next start of a running member would not find the data that it serves now.")},
 		backupRule(),
+		skippedBackupRule(),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,4 +33,14 @@ func TestRulesAndDashboardUseMetricsThatExist(t *testing.T) {
 	for _, name := range regexp.MustCompile(`etcdrill_(\w+)`).FindAllStringSubmatch(used, -1) {
 		require.Regexp(t, `gauges?\("`+name[1]+`"`, string(source))
 	}
+}
+
+// Pigsty routes and shows an alert by these labels.
+func TestPigstysRulesDifferOnlyInTheirLabels(t *testing.T) {
+	want := strings.NewReplacer(
+		"{ severity: critical }", "{ level: 0, severity: CRIT, category: etcd }",
+		"{ severity: warning }", "{ level: 1, severity: WARN, category: etcd }",
+	).Replace(repository.ReadFile(t, rulesFile))
+	require.Equal(t, want, repository.ReadFile(t, strings.Replace(rulesFile, ".rules", ".pigsty.rules", 1)))
+	require.Equal(t, strings.Count(want, "- alert:"), strings.Count(want, "category: etcd"))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
@@ -33,6 +34,7 @@ func RebuildCluster(v view.View) advice.Finding {
 		restoreBestDatabase,
 		rescueFromSurvivors,
 		restoreLastBackup,
+		salvageBackup,
 		rebuildEmpty,
 	}
 	r := findRemains(v)
@@ -125,6 +127,23 @@ func restoreLastBackup(r remains, f *advice.Finding) bool {
 		f.Advise(f.Remedy().OnlyIf(f.Condition() + staysStopped(unlisted)))
 	}
 	return true
+}
+
+// salvageBackup restores a backup that was skipped only because it is compressed, or has no valid record.
+func salvageBackup(r remains, f *advice.Finding) bool {
+	for _, b := range r.view.Admin.SkippedBackups {
+		if b.Salvage == "" {
+			continue
+		}
+		f.Advise(f.Remedy().Losing("every write after " + b.Salvage + " was saved; check in the plan that it is of this cluster"))
+		var setRecordAside []advice.Command
+		if b.HasBadRecord {
+			setRecordAside = append(setRecordAside, advice.Shell(shell.Join("mv", b.Path+".json", b.Path+".json.damaged")))
+		}
+		f.Recommend(slices.Concat(setRecordAside, stopAll(r.view), Restore(r.view, b.Salvage))...)
+		return true
+	}
+	return false
 }
 
 // rebuildEmpty is the last resort: there is no survivor and no snapshot.

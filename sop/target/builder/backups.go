@@ -2,6 +2,7 @@ package builder
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,7 +38,7 @@ func nextInDirectory(s *observe.Observer, p procedure.Snapshot, began time.Time)
 }
 
 // newestBackup returns the file that a restore from a directory uses. An unfinished restore keeps its file.
-func newestBackup(s *observe.Observer, dir string) (string, error) {
+func newestBackup(s *observe.Observer, dir string, notices io.Writer) (string, error) {
 	if begun := s.StateDir().ReadRestoreRecord(); begun != nil && !begun.Done {
 		all, _ := backupdir.List(dir) // Newest reports the error
 		for _, b := range all {
@@ -46,7 +47,10 @@ func newestBackup(s *observe.Observer, dir string) (string, error) {
 			}
 		}
 	}
-	b, err := backupdir.Newest(dir, s.StateDir().RecordedClusterID())
+	b, skipped, err := backupdir.Newest(dir, s.StateDir().RecordedClusterID())
+	for _, one := range skipped {
+		fmt.Fprintln(notices, "warning:", one)
+	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", plan.ErrUsage, err)
 	}

@@ -32,7 +32,7 @@ func ForRun(
 		return nil, err
 	}
 	if inDirectory && c.Target == string(advice.TargetRestore) {
-		if c.Args[0], err = newestBackup(s, c.Args[0]); err != nil {
+		if c.Args[0], err = newestBackup(s, c.Args[0], notices); err != nil {
 			return nil, err
 		}
 		fmt.Fprintln(notices, "the newest backup is", c.Args[0])
