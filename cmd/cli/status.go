@@ -19,6 +19,9 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 	if c.Has("metrics") && (c.Text("metrics") == "" || c.Bool("rehearse")) {
 		return exitf(output.ExitUsage, "status: -metrics needs a file name, and cannot be combined with -rehearse")
 	}
+	// A program that hangs can keep this function from returning before systemd kills the process.
+	endWatch := context.AfterFunc(ctx, func() { _ = p.failCheck(c, ctx.Err()) })
+	defer endWatch()
 	s, err := p.open(ctx, c, access{readOnly: true, root: c.Bool("sudo") || c.Bool("rehearse")})
 	if err != nil {
 		return p.failCheck(c, err)
@@ -32,6 +35,7 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 		return p.failCheck(c, err)
 	}
 	report := report.ReportFor(v, s.caller())
+	endWatch()
 	var unwritten error
 	if c.Has("metrics") {
 		unwritten = s.writeMetrics(c.Text("metrics"), report, v)

@@ -31,7 +31,7 @@ func localOf(a netip.Addr) netip.Addr {
 }
 
 // unroutedRange is reserved for benchmarks (RFC 2544). Container labs have its other half.
-var unroutedRange = netip.MustParsePrefix("198.18.0.0/17")
+const unroutedRange = "198.18.0.0/17"
 
 // moveToLoopback gives the hosts of a labConfig addresses in a range that no other lab has.
 // The range is reserved for as long as any process has the returned file open.
@@ -66,7 +66,7 @@ func (c *labConfig) renumber(content []byte) error {
 	if hasIPv6 || len(c.Info.Networks) > loopbackNetworks {
 		return fmt.Errorf("the lab needs other addresses than the inventory's, and can replace only IPv4 addresses in up to %d /24 networks", loopbackNetworks)
 	}
-	c.Info.Range = unroutedRange
+	c.Info.Range = netip.MustParsePrefix(unroutedRange)
 	c.moveIntoRange()
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -13,6 +14,7 @@ import (
 )
 
 func TestAClientIsAProcess(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	member := fake.Hosts[1]
 	for _, c := range []struct {

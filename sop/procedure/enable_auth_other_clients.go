@@ -68,12 +68,12 @@ func refuseUnknownClients(v view.View, remedy string) plan.Safeguard {
 
 // unknownClients returns that safeguard. It waits a moment, because a command such as etcdctl ends by itself.
 func unknownClients(v view.View, holds plan.Condition) plan.Safeguard {
-	s := plan.Check(safeguard.UnknownClients, holds)
+	s := plan.Waivable(plan.Check(safeguard.UnknownClients, holds))
 	s.WaitsUpTo = plan.Looking
 	for _, m := range v.LivingVoters() {
 		s.OtherHosts = append(s.OtherHosts, v.HostOf(m))
 	}
-	return plan.Waivable(s)
+	return s
 }
 
 // hasKnownLogin reports whether an address is that of a host on which enableAuth maintains a login.

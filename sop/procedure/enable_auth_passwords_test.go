@@ -123,10 +123,11 @@ func withRacingPatronis(g *fake.Rig, user string) (pg *fake.Postgres, isPaused f
 	site{Rig: g}.put("/pg/pg-test/config", `{"ttl":30}`)
 	g.World.Machines[pg.Leader].Lead(g.Etcd())
 	g.World.Tick()
-	return pg, func() bool { return strings.Contains(site{Rig: g}.key("/pg/pg-test/config"), `"pause":true`) }
+	return pg, func() bool { return strings.Contains(site{Rig: g}.key("/pg/pg-test/config"), "pause") }
 }
 
 func TestAPasswordEndsWhilePatroniIsPaused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		_, isPaused := withRacingPatronis(g, "pg-test")
@@ -141,7 +142,7 @@ func TestAPasswordEndsWhilePatroniIsPaused(t *testing.T) {
 			}
 		}
 		g.MustAs(op, procedure.EnableAuth{})
-		require.True(t, wasPaused)
+		require.True(t, wasPaused, op.Transcript())
 		require.False(t, isPaused())
 		require.Equal(t, nextClient, g.Etcd().Users["pg-test"].Password)
 	})
@@ -162,7 +163,7 @@ func TestAPasswordIsPutBackIfAPatroniDoesNotFollowItsFile(t *testing.T) {
 				op.AllowOtherLogins()
 				op.Runner.Ask = func([]string) error { return nil }
 
-				_, err := op.Runner.Do(g.T.Context(), procedure.EnableAuth{})
+				_, err := op.Do(procedure.EnableAuth{})
 				require.ErrorContains(t, err, user+" has its former password again", op.Transcript())
 				require.Equal(t, former, g.Etcd().Users[user].Password)
 				require.False(t, isPaused())

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -18,23 +19,32 @@ func TestABackupComesFromAMemberThatAgreesWithTheOthers(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
+		g.Etcd().Revision = 100_000 // above that of the fake's snapshot
+		var damage func() // happens after the observation, whose own hashes would show it
 		backUp := func(name string) view.View {
 			time.Sleep(time.Second)
 			op := g.Operator()
 			op.Site.Throwaway = func(context.Context, string) (int64, uint32, error) { return 0, 0, nil }
+			op.On = func(r journal.Record) {
+				if r.State == journal.Recorded && damage != nil {
+					damage()
+				}
+			}
 			return g.MustAs(op, procedure.Snapshot{File: filepath.Join(t.TempDir(), name)}).View
 		}
 		v := backUp("first.db")
 		require.Len(t, v.Admin.Snapshot.Comparison.Agree, 1)
+		require.NotNil(t, v.Admin.Snapshot.SourceHash, "%+v", v.Admin.Snapshot)
 		source := step.SnapshotSources(v)[0]
 
-		g.Etcd().Hashes[source.ID] = 1
+		damage = func() { g.Etcd().Hashes[source.ID] = 1 }
 		v = backUp("second.db")
 		require.NotContains(t, v.Admin.Snapshot.From, v.HostOf(source))
 		require.Equal(t, []string{v.HostOf(source)}, v.Admin.Snapshot.Comparison.Differ)
 		require.True(t, v.Admin.Snapshot.Comparison.IsConfirmed())
 		require.ErrorContains(t, view.DivergenceEvidence(v, v.HostOf(source)), "the backup of")
 
+		damage = nil
 		delete(g.Etcd().Hashes, source.ID)
 		require.Empty(t, backUp("third.db").Admin.Outvoted, "a member that agrees again is not reported")
 	})

@@ -40,6 +40,7 @@ func TestPigstysRulesDifferOnlyInTheirLabels(t *testing.T) {
 	want := strings.NewReplacer(
 		"{ severity: critical }", "{ level: 0, severity: CRIT, category: etcd }",
 		"{ severity: warning }", "{ level: 1, severity: WARN, category: etcd }",
+		"{ severity: info }", "{ level: 2, severity: INFO, category: etcd }",
 	).Replace(repository.ReadFile(t, rulesFile))
 	require.Equal(t, want, repository.ReadFile(t, strings.Replace(rulesFile, ".rules", ".pigsty.rules", 1)))
 	require.Equal(t, strings.Count(want, "- alert:"), strings.Count(want, "category: etcd"))

@@ -87,7 +87,7 @@ groups:
       - alert: EtcdrillChecksSkipped
         expr: etcdrill_skipped_checks > 0
         for: 1h
-        labels: { severity: info }
+        labels: { level: 2, severity: INFO, category: etcd }
         annotations:
           summary: "status cannot check all of {{ $labels.inventory }}."
           action: "Run etcdrill status -sudo, and read the lines that begin with a question mark."
