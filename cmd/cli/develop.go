@@ -36,6 +36,9 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 
 // summarizeTests runs go test -json, and prints each package as it ends.
 func (p Program) summarizeTests(ctx context.Context, c command.Call, goTest []string) error {
+	if err := checkCanDevelop(c); err != nil {
+		return err
+	}
 	events, out := io.Pipe()
 	piped := p
 	piped.Stdout = out
@@ -61,14 +64,21 @@ func (p Program) check(ctx context.Context, c command.Call) error {
 	return p.develop(ctx, c, ".ci/run")
 }
 
-// develop runs a command in etcdrill's source tree.
-func (p Program) develop(ctx context.Context, c command.Call, args ...string) error {
+func checkCanDevelop(c command.Call) error {
 	const needs = "%s is for developing etcdrill, and needs Go and the source tree"
 	if _, err := exec.LookPath("go"); err != nil {
 		return exitf(output.ExitFailed, needs+" (%v)", c.Target, err)
 	}
 	if _, err := os.Stat("magefile.go"); err != nil {
 		return exitf(output.ExitFailed, needs+"; run it in the directory of magefile.go", c.Target)
+	}
+	return nil
+}
+
+// develop runs a command in etcdrill's source tree.
+func (p Program) develop(ctx context.Context, c command.Call, args ...string) error {
+	if err := checkCanDevelop(c); err != nil {
+		return err
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = p.Stdout, p.Stderr

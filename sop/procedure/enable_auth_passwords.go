@@ -17,7 +17,7 @@ import (
 // A password changes in this order, so that both the file and the process of each client always have a valid login:
 //
 //  1. Patroni is paused. A temporary user gets the user's roles and the new password, and the clients switch to it.
-//  2. The user gets the new password. Once each Patroni has reached etcd after that, it is resumed.
+//  2. The user gets the new password. Once each Patroni has written to etcd after that, it is resumed.
 //  3. The clients switch back, and the temporary user is removed.
 //
 // A Patroni that fails before it is resumed does not follow its file; see planPasswordRollback.
@@ -111,7 +111,10 @@ func (all *passwordChanges) changeInEtcd(v view.View, a plan.Account, loginHosts
 		away := step.LoginSwitch{Clients: a.Clients, User: add.User}
 		pause, resume := away.Pause(v)
 		before = pause
-		after = append(rollingBack(a.User, away.Checks(v, step.HasWantedPassword(a.User))), resume...)
+		if after = resume; len(pause) == 0 {
+			after = away.Checks(v, step.HasWantedPassword(a.User))
+		}
+		after = rollingBack(a.User, after)
 		isAdded := func(v view.View) error { return hasUser(add.User, add.Roles(v)...)(v) }
 		before = append(before, authChange(plan.StepAddTemporaryUser, add, plan.All(isAdded, step.HasWantedPassword(add.User))))
 		before = append(before, rollingBack(a.User, all.switchLogins(v, away))...)

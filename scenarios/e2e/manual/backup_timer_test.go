@@ -60,7 +60,7 @@ func TestScheduledBackups(t *testing.T) {
 	}
 
 	require.Regexp(t, `proven .*etcdrill-\d+T`, must("etcdrill history -backups"))
-	require.Regexp(t, `@\S+ etcdrill createCluster .*result: done`, must("etcdrill history"))
+	require.Regexp(t, `@\S+ .*etcdrill createCluster .*result: done`, must("etcdrill history"))
 	good := backups()
 	skipped := must("cp " + good[1] + " whole && truncate -s 100 " + good[1] + " && " + check + "; cp whole " + good[1])
 	require.Contains(t, skipped, `id="backup-skipped"`)

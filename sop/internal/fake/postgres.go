@@ -162,6 +162,14 @@ func (c *Cluster) memberKeys(on []*Machine) map[string]*mvccpb.KeyValue {
 	return keys
 }
 
+// rewriteMemberKey lets memberKeys show the key again, after somebody has changed it.
+func (p *patroniProcess) rewriteMemberKey(c *Cluster) {
+	key := p.Pg.key("members/" + p.name)
+	if c != nil && dcs.IsMarked(string(c.Keys[key].GetValue())) {
+		delete(c.Keys, key)
+	}
+}
+
 // listener returns the PID of the etcd process on an endpoint, or 0 if there is none.
 func (w *world) listener(endpoint string) int {
 	if !w.answersOneOf([]string{endpoint}) {
@@ -223,7 +231,11 @@ func (m *Machine) tickClients(now time.Time) {
 			}
 			if p.reachesEtcd(m.W) {
 				p.Seen, p.starting = turn, false
-				m.runLoop(m.W.clusterAt([]string{p.at}))
+				c := m.W.clusterAt([]string{p.at})
+				m.runLoop(c)
+				p.rewriteMemberKey(c)
+			} else if p.HiddenPassword != "" {
+				p.Seen = turn // a Patroni that is locked out still reads from the cache of its watch
 			}
 		}
 	}

@@ -82,6 +82,7 @@ func decideAnew(v view.View, r Request) Decision {
 	var d Decision
 	d.Stored = source.Auth.Clone()
 	d.Stored.Revision = former.highestRevision
+	dropTemporaryUsers(v, d.Stored.Users)
 	if r.Auth != nil {
 		d.Stored.On = *r.Auth
 	} else {
@@ -94,6 +95,22 @@ func decideAnew(v view.View, r Request) Decision {
 	}
 	d.Notes = d.describe(v, r, former, source)
 	return d
+}
+
+// dropTemporaryUsers removes those that no client logs in as. A copy from during a change of password has one, and
+// its password may have been replaced since.
+func dropTemporaryUsers(v view.View, users datadir.Users) {
+	for _, name := range plan.PostgresHosts(v) {
+		if !v.HostOrZero(name).Reachable() {
+			return
+		}
+	}
+	for user := range users {
+		logsInAsIt := func(c plan.ClientCredentials) bool { return c.User == user }
+		if plan.PermanentUser(user) != user && !slices.ContainsFunc(plan.ClientLogins(v), logsInAsIt) {
+			delete(users, user)
+		}
+	}
 }
 
 // decisionInEffect is for a run that finishes an interrupted one.

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
@@ -199,7 +200,7 @@ func (s LoginSwitch) IsComplete(v view.View) error {
 	return nil
 }
 
-// Pause returns the steps that pause the clients' Patronis, and those that resume them. A paused Patroni that is locked
+// Pause returns the steps that pause the clients' Patronis, and those that test their logins and resume them. A paused Patroni that is locked
 // out keeps its primary. It leaves out a scope that is paused already, by a user or by an earlier run.
 func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
 	if !v.ReadsPostgresData {
@@ -215,10 +216,36 @@ func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
 		if r := scope.PauseOnRequest(v); r.Precaution == recovery.PauseFirst {
 			paused := pausedScope{Scope: scope, target: target, hosts: scope.Hosts(v), unpausedRevision: &live.ConfigRevision}
 			pause = append(pause, paused.inLane(v, PauseForRepair(v, r, target), WaitForPause(v, scope))...)
-			resume = append(resume, paused.inLane(v, paused.waitForLeader(v), paused.resume())...)
+			resume = append(resume, paused.inLane(v, s.waitForWrites(v, scope), paused.waitForLeader(v), paused.resume())...)
 		}
 	}
 	return pause, resume
+}
+
+// waitForWrites waits until each Patroni that answers now has rewritten the member key that the change of password has
+// marked. It gives up before the leader key of a Patroni that is locked out expires, if it can.
+func (s LoginSwitch) waitForWrites(planned view.View, scope recovery.Scope) plan.Step {
+	user := plan.PermanentUser(s.User)
+	return plan.Step{
+		ID:    plan.StepCheckPostgres,
+		Title: "wait until each Patroni of " + scope.Name() + " has written to etcd",
+		Until: plan.All(HasWantedPassword(user), func(v view.View) error {
+			marked := v.Admin.Clients.LoginEnded
+			live, exists := view.LiveScopeOf(v, scope.Prefix)
+			if !exists || !marked.After(planned.Taken) || v.MembersQueriedAt.Before(marked) {
+				return recovery.ErrKeysUnread
+			}
+			for _, i := range scope.Instances {
+				value, hasKey := live.Keys["members/"+i.Name]
+				if i.Answers() && (!hasKey || dcs.IsMarked(value)) {
+					return fmt.Errorf("Patroni of %s has not written its member key since the old password has ended", i)
+				}
+			}
+			return nil
+		}),
+		Patience: plan.Looking,
+		Longer:   scope.Timing(planned).LoopWait * 3 / 2,
+	}.Reading(fact.MembersAgain)
 }
 
 // ForLockedOutPatronis returns the steps that give only the Patronis the login. They need no healthy PostgreSQL.

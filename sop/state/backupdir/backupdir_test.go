@@ -295,6 +295,16 @@ func TestNewestDoesNotGuessTheCluster(t *testing.T) {
 	require.ErrorContains(t, err, second.Path)
 }
 
+func TestAnotherClustersBackupIsNoSubstituteForADamagedOne(t *testing.T) {
+	dir := t.TempDir()
+	save(t, dir, 1, state{cluster: 2, revision: 20, keys: 1})
+	own := save(t, dir, 1, healthy(10))
+	require.NoError(t, os.Truncate(own.Path, 100))
+	_, skipped, err := backupdir.Newest(dir, 1)
+	require.ErrorContains(t, err, "no valid backup of this cluster")
+	require.Equal(t, own.Path, skipped[0].Path)
+}
+
 func TestProofs(t *testing.T) {
 	dir := t.TempDir()
 	prove := func(saved view.Saved, revision int64, failure error) error {

@@ -21,8 +21,9 @@ func Newest(dir string, own uint64) (Backup, []view.SkippedBackup, error) {
 		return Backup{}, nil, err
 	}
 	all = slices.DeleteFunc(all, func(b Backup) bool { return !b.IsValid() || b.Keys == 0 })
-	if ours := OfCluster(all, own); len(ours) > 0 {
-		all = ours
+	records, _ := readRecords(dir) // List has read them
+	if slices.ContainsFunc(records, func(r view.Saved) bool { return r.ClusterID == own && r.Keys > 0 }) {
+		all = OfCluster(all, own) // also if none of them is left: another cluster's is no substitute
 	}
 	for {
 		candidates, why := candidatesAmong(all)
@@ -33,7 +34,7 @@ func Newest(dir string, own uint64) (Backup, []view.SkippedBackup, error) {
 		case len(candidates) == 1:
 			return candidates[0], SkippedAfter(dir, candidates[0].Saved, Verify), nil
 		case len(candidates) == 0:
-			return Backup{}, SkippedAfter(dir, view.Saved{}, Verify), fmt.Errorf("%s has no valid backup with keys that etcdrill has saved there; name a file", dir)
+			return Backup{}, SkippedAfter(dir, view.Saved{}, Verify), fmt.Errorf("%s has no valid backup of this cluster with keys that etcdrill has saved there; name a file", dir)
 		default:
 			return Backup{}, nil, fmt.Errorf("no backup in %s is chosen, because %s; name one of these files:\n  %s", dir, why, describe(candidates))
 		}
