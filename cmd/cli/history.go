@@ -82,6 +82,9 @@ func oneLine(text string) string {
 	return text
 }
 
+// largestVerifiedBackup keeps the list of a week's backups within seconds.
+const largestVerifiedBackup = 16 << 20
+
 // A listedBackup is a line of history -backups -json.
 type listedBackup struct {
 	Path         string    `json:"path"`
@@ -97,8 +100,9 @@ type listedBackup struct {
 
 func (p Program) listBackups(state statedir.Dir, asJSON bool) error {
 	now := time.Now()
-	all := state.Backups(now)
-	for _, dir := range state.BackupDirs(0, now) {
+	anyDate := now.AddDate(100, 0, 0) // a wrong clock must not hide a backup
+	all := state.Backups(anyDate)
+	for _, dir := range state.BackupDirs(0, anyDate) {
 		for _, skipped := range backupdir.SkippedAfter(dir, view.Saved{}, backupdir.TrustsChecksum) {
 			if !slices.ContainsFunc(all, func(b backupdir.Backup) bool { return b.Path == skipped.Path }) {
 				fmt.Fprintln(p.Stderr, "warning:", skipped)
@@ -114,6 +118,11 @@ func (p Program) listBackups(state statedir.Dir, asJSON bool) error {
 		fmt.Fprintln(table, "TAKEN\tAGE\tCLUSTER\tREVISION\tKEYS\tSIZE\tPROOF\tFILE")
 	}
 	for _, b := range all {
+		if b.Bytes <= largestVerifiedBackup {
+			if err := backupdir.Verify(b.Saved); err != nil {
+				b.Problem = err.Error()
+			}
+		}
 		l := listedBackup{Path: b.Path, Taken: b.Taken, ClusterID: view.ID(b.ClusterID), Revision: b.Revision, Keys: b.Keys, Bytes: b.Bytes,
 			Proof: proofOf(b), ComparedWith: b.Comparison.Agree, Problem: b.Problem}
 		if !asJSON {
@@ -135,7 +144,7 @@ func proofOf(b backupdir.Backup) string {
 	case b.Comparison.IsConfirmed():
 		return "proven"
 	}
-	return "restored"
+	return "proven-alone"
 }
 
 func age(d time.Duration) string {

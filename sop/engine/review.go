@@ -15,7 +15,9 @@ import (
 
 // checkReviewed returns ErrPlanChanged if another plan was reviewed.
 func (r *run) checkReviewed() error {
-	if r.Expect == "" || len(r.observer.Run().FailedAttempts) > 0 { // the reviewed plan has announced the alternative
+	isAlternative := len(r.observer.Run().FailedAttempts) > 0 // the reviewed plan has announced it
+	isRollback := len(r.observer.Run().FormerPasswords) > 0
+	if r.Expect == "" || isAlternative || isRollback {
 		return nil
 	}
 	if digest := r.plan.Digest(r.view); digest != r.Expect {

@@ -158,12 +158,18 @@ func TestAPasswordIsPutBackIfAPatroniDoesNotFollowItsFile(t *testing.T) {
 				leader, timeline := pg.Leader, pg.Timeline
 				g.World.Machines[leader].Patroni.HiddenPassword = former
 				askPasswords(g, nextClient)
-				op := g.AsRoot()
-				op.Site.Password = nextRoot
-				op.AllowOtherLogins()
-				op.Runner.Ask = func([]string) error { return nil }
+				asRoot := func() *fake.Operator {
+					op := g.AsRoot()
+					op.Site.Password = nextRoot
+					op.AllowOtherLogins()
+					return op
+				}
+				pl, v, err := asRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+				require.NoError(t, err)
+				op := asRoot()
+				op.Runner.Expect = pl.Digest(v) // the rollback is another plan, and needs no review
 
-				_, err := op.Do(procedure.EnableAuth{})
+				_, err = op.Do(procedure.EnableAuth{})
 				require.ErrorContains(t, err, user+" has its former password again", op.Transcript())
 				require.Equal(t, former, g.Etcd().Users[user].Password)
 				require.False(t, isPaused())

@@ -82,6 +82,7 @@ func TestScheduledBackups(t *testing.T) {
 	metrics = must(check)
 	require.Regexp(t, `etcdrill_quorum\S* 0 `, metrics)
 	require.Contains(t, metrics, `severity="critical"`)
+	require.Contains(t, metrics, lossFinding, "an outage does not hide the loss")
 	restored := must(`etcdrill restore backups/ $(etcdrill restore backups/ 2>&1 | grep -o -m1 -- '-confirm=[0-9a-f]*') && ` +
 		`etcdrill lab:exec 'etcdctl get /greeting'`)
 	require.Contains(t, restored, "hello")

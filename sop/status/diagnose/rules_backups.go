@@ -48,7 +48,7 @@ func examineBackups(state statedir.Dir, v view.View) view.View {
 	for _, dir := range state.BackupDirs(own, v.Taken) {
 		v.Admin.SkippedBackups = append(v.Admin.SkippedBackups, backupdir.SkippedAfter(dir, *used, verify)...)
 	}
-	v.Admin.LossBetweenBackups = findLossBetweenBackups(state, v)
+	v.Admin.LossBetweenBackups = findLossBetweenBackups(state, own, v.Taken, verify)
 	return v
 }
 
@@ -66,12 +66,16 @@ func skippedBackups(v view.View) []advice.Finding {
 }
 
 // findLossBetweenBackups reads the cluster's directories of backups.
-func findLossBetweenBackups(state statedir.Dir, v view.View) *view.LossBetweenBackups {
-	for _, dir := range state.BackupDirs(v.ClusterID(), v.Taken) {
+// It names the last backup before the loss that is not damaged.
+func findLossBetweenBackups(state statedir.Dir, own uint64, now time.Time, verify func(view.Saved) error) *view.LossBetweenBackups {
+	for _, dir := range state.BackupDirs(own, now) {
 		all, _ := backupdir.List(dir) // the next backup reports the error
-		loss := backupdir.LastLoss(backupdir.OfCluster(all, v.ClusterID()))
-		if loss != nil && v.Taken.Sub(loss.Before.Taken) <= lossIsNewsFor {
-			return loss
+		all = backupdir.OfCluster(all, own)
+		for loss := backupdir.LastLoss(all); loss != nil && now.Sub(loss.Before.Taken) <= lossIsNewsFor; loss = backupdir.LastLoss(all) {
+			if verify(loss.Before) == nil {
+				return loss
+			}
+			all = slices.DeleteFunc(all, func(b backupdir.Backup) bool { return b.Path == loss.Before.Path })
 		}
 	}
 	return nil

@@ -119,6 +119,10 @@ func restoreLastBackup(r remains, f *advice.Finding) bool {
 		loses += "; the data on " + strings.Join(hostsOfCopies(older), ", ") +
 			" has no higher raft index and is set aside, with any writes of a later cluster that had the same ID"
 	}
+	if loss := r.view.Admin.LossBetweenBackups; loss != nil {
+		loses += fmt.Sprintf("; also the keys that were lost before that backup. To get those back, restore %s instead, which has %d keys",
+			loss.Before.Path, loss.Before.Keys)
+	}
 	f.Advise(f.Remedy().Losing(loses))
 	f.Recommend(slices.Concat(stopAll(r.view), Restore(r.view, saved.Path))...)
 	_, unfenced := hostsOutOfControl(r.view, saved.Path)
