@@ -82,7 +82,7 @@ func (s *Observer) identifyCallers(ctx context.Context, v *view.View) {
 }
 
 // adminSource stands for the admin host among the names of hosts.
-const adminSource = ""
+const adminSource = "the admin host"
 
 // sourceOf returns the host that a connection to a member comes from, if that host can be asked about it.
 func sourceOf(v view.View, member, caller string) (name string, canAsk bool) {

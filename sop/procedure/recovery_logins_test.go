@@ -217,7 +217,11 @@ func TestRecoveryAsksWhatOnlyTheUserKnows(t *testing.T) {
 		"the clients' files disagree":    {first, true, patroniFile("pg-test-second", "other"), "auth", "different passwords for the user pg-test"},
 		"a client that was locked out":   {first, false, patroniFile("pg-test-second", "other"), "clients-accepted", "another password"},
 		"an old password for root":       {first, false, rootPassword("secret-of-root-first"), "consent", "user root is replaced"},
-		"a password that etcd rejects":   {first, true, rootPassword(strings.Repeat("x", 73)), "password-usable", "72 bytes"},
+		"the snapshot's old password for root": {first, true, func(g *fake.Rig, op *fake.Operator) {
+			op.Site.Password = "secret-of-root-first"
+			g.World.Machines[fake.Hosts[0]].Files[config.PassPath] = &fake.Node{Content: []byte("secret-of-root-second"), Owner: "root", Group: "etcd", Mode: 0o640}
+		}, "consent", "user root is replaced"},
+		"a password that etcd rejects": {first, true, rootPassword(strings.Repeat("x", 73)), "password-usable", "72 bytes"},
 	} {
 		for command, recovery := range recoveries {
 			t.Run(name+"/"+command, func(t *testing.T) {

@@ -20,7 +20,7 @@ func TestABackupComesFromAMemberThatAgreesWithTheOthers(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Etcd().Revision = 100_000 // above that of the fake's snapshot
-		var damage func() // happens after the observation, whose own hashes would show it
+		var damage func()           // happens after the observation, whose own hashes would show it
 		backUp := func(name string) view.View {
 			time.Sleep(time.Second)
 			op := g.Operator()

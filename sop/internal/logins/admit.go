@@ -28,7 +28,9 @@ func (d *Decision) admit(v view.View, a account, from, newest source) {
 	case !exists, !from.isCurrent:
 		d.grantKeys(a)
 	}
-	if user.NoPassword || keepsPassword(a, from) {
+	// An old inventory and an old snapshot agree with each other, but not with the members' etcd.pass.
+	goesBack := !newest.isCurrent && isChangeOfPassword(v, a, newest)
+	if user.NoPassword || (keepsPassword(a, from) && !goesBack) {
 		return
 	}
 	if other, disagrees := a.disagreement(); disagrees {
