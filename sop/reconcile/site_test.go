@@ -68,7 +68,7 @@ func (s *site) withPostgres() {
 	s.Postgres("pg-test", fake.VIP, fake.PgHosts...)
 	s.Infra(fake.InfraHost)
 	const initialize = "/pg/pg-test/initialize"
-	s.Etcd().Keys[initialize] = &mvccpb.KeyValue{Key: []byte(initialize), Value: []byte("1")}
+	s.Etcd().Keys[initialize] = &mvccpb.KeyValue{Key: []byte(initialize), Value: []byte("7000000000000000001")} // the fake database's
 	all := fake.WithPostgres(3, []string{fake.InfraHost}, map[string][]string{"pg-test": fake.PgHosts})
 	s.groups = strings.TrimPrefix(all, fake.InventoryText(3, "", ""))
 	s.Write(own + s.groups)

@@ -62,7 +62,8 @@ func TestScheduledBackups(t *testing.T) {
 	require.Regexp(t, `proven .*etcdrill-\d+T`, must("etcdrill history -backups"))
 	require.Regexp(t, `@\S+ .*etcdrill createCluster .*result: done`, must("etcdrill history"))
 	good := backups()
-	skipped := must("cp " + good[1] + " whole && truncate -s 100 " + good[1] + " && " + check + "; cp whole " + good[1])
+	newest := strings.Trim(must(`etcdrill status -json 2>/dev/null | grep -o '"/[^"]*\.db"' | head -1`), `"`) // two of one second sort in any order
+	skipped := must("cp " + newest + " whole && truncate -s 100 " + newest + " && " + check + "; cp whole " + newest)
 	require.Contains(t, skipped, `id="backup-skipped"`)
 	require.Regexp(t, `last_proven_backup_timestamp_seconds\S* [1-9]`, skipped)
 	requireDamageFailsProof(t, good[0], shell)
