@@ -305,6 +305,32 @@ func TestAnotherClustersBackupIsNoSubstituteForADamagedOne(t *testing.T) {
 	require.Equal(t, own.Path, skipped[0].Path)
 }
 
+func TestALossIsKnownAfterTheBackupThatShowedItIsDeleted(t *testing.T) {
+	dir := t.TempDir()
+	save(t, dir, 1, healthy(10))
+	empty := save(t, dir, 1, state{cluster: 1, revision: 11, keys: 1})
+	require.NoError(t, errors.Join(os.Remove(empty.Path), os.Remove(empty.Path+".json")))
+	save(t, dir, 1, healthy(20))
+	require.Equal(t, []int64{10, 20}, revisionsIn(t, dir))
+}
+
+func TestTheNewestConfirmedBackupStays(t *testing.T) {
+	dir := t.TempDir()
+	saveCompared(t, dir, 1, healthy(10), 0, view.Comparison{Agree: []string{"b"}})
+	save(t, dir, 1, healthy(20))
+	save(t, dir, 1, healthy(30))
+	require.Equal(t, []int64{10, 30}, revisionsIn(t, dir))
+}
+
+func TestBackupsThatAreNotValidReplaceOnlyEachOther(t *testing.T) {
+	dir := t.TempDir()
+	save(t, dir, 1, healthy(10))
+	for _, revision := range []int64{20, 30, 40} {
+		saveCompared(t, dir, 1, healthy(revision), 0, view.Comparison{Differ: []string{"b"}})
+	}
+	require.Equal(t, []int64{10, 40}, revisionsIn(t, dir))
+}
+
 func TestProofs(t *testing.T) {
 	dir := t.TempDir()
 	prove := func(saved view.Saved, revision int64, failure error) error {
