@@ -203,6 +203,28 @@ func TestUnitsInContainer(t *testing.T) {
 	require.WithinDuration(t, began, look(t, r.machine(), host.Question{Units: []string{etcdUnit}}).Units[etcdUnit].Since, time.Second)
 }
 
+func TestTheProcessBehindAConnection(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer listener.Close()
+		port := listener.Addr().(*net.TCPAddr).Port
+		r.shell(fmt.Sprintf("bash -c 'exec 3<>/dev/tcp/127.0.0.1/%d; sleep 600 </dev/null >/dev/null 2>&1 &'", port))
+		client, err := listener.Accept()
+		require.NoError(t, err)
+		defer client.Close()
+
+		var owner host.SocketOwner
+		for m := r.machine(); owner.Program != "sleep"; { // until the shell has started it
+			owner = look(t, m, host.Question{ClientsOf: []int{port}}).SocketOwners[client.RemoteAddr().String()]
+			require.NotZero(t, owner.PID)
+		}
+		require.False(t, owner.IsEtcdrill)
+	})
+}
+
 func TestPortsUsersProgramsNames(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -215,7 +237,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		r.shell("mkdir -p /pg/conf /pg/bin && cd /pg/conf && touch a-1.yml a-2.yml .a-3.yml 'a[1].yml' a-1.txt ../bin/a-1.yml && ln -s nowhere a-9.yml")
 		free := freePort(t)
 		q := host.Question{
-			Ports: []int{free, r.port}, Callers: []int{free, r.port}, ClientsOf: []int{r.port}, Users: []string{"etcd", "root", "mallory"}, Etcd: "/usr/bin/etcd",
+			Ports: []int{free, r.port}, Callers: []int{free, r.port}, Users: []string{"etcd", "root", "mallory"}, Etcd: "/usr/bin/etcd",
 			Groups:   []string{"root", "etdc"},
 			Programs: []string{"/usr/bin/etcdctl", "/usr/bin/patroni", "/usr/bin/mute", "/usr/bin/weak", "/usr/bin/nothing", "/usr/bin"},
 			Globs:    []string{"/pg/conf/a-*.yml", "/pg/*/a-?.yml", "/pg/conf/a[1].yml", "/pg/conf/.a*", "/pg/conf/a[*.yml", "/pg/conf/b*", "conf/*"},
@@ -224,7 +246,6 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		require.Equal(t, map[int]string{r.port: "sshd"}, facts.Ports)
 		require.NotEmpty(t, facts.Callers[r.port], "who asks is connected")
 		require.Empty(t, facts.Callers[free])
-		require.Equal(t, "ssh", facts.SocketOwners[facts.Callers[r.port][0]].Program, "%v", facts.SocketOwners)
 		require.Equal(t, map[string]bool{"etcd": true, "root": true, "mallory": false}, facts.Users)
 		require.Equal(t, []string{"etdc"}, facts.MissingGroups)
 		require.Equal(t, host.Binary{Path: "/usr/bin/etcd", Version: "3.7.3"}, facts.Etcd)
