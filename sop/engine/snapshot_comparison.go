@@ -39,7 +39,7 @@ func (c comparer) compare(ctx context.Context, mayDownload bool) (result view.Co
 	}
 	votes := map[fingerprint][]uint64{own: {c.source.MemberID}}
 	for _, m := range c.others() {
-		if _, isSuspect := c.view.WasOutvoted(m.ID); !isSuspect && c.isDecided(votes) {
+		if _, isSuspect := c.view.WasOutvoted(m.ID); !isSuspect && c.winner(votes) != "" {
 			continue
 		}
 		theirs, err := ofVoter(ctx, c.view.LookOf(m.ID))
@@ -55,7 +55,7 @@ func (c comparer) compare(ctx context.Context, mayDownload bool) (result view.Co
 		}
 		votes[theirs] = append(votes[theirs], m.ID)
 	}
-	right := c.majority(votes)
+	right := c.winner(votes)
 	return result, right != "" && right != own, c.recordOutvoted(votes, right)
 }
 
@@ -84,18 +84,12 @@ func (c comparer) others() []view.Member {
 	return slices.DeleteFunc(all, func(m view.Member) bool { return m.ID == c.source.MemberID })
 }
 
-func (c comparer) isDecided(votes map[fingerprint][]uint64) bool {
-	for _, voters := range votes {
-		if len(votes) == 1 && len(voters) > 1 {
-			return true
-		}
-	}
-	return c.majority(votes) != ""
-}
-
-func (c comparer) majority(votes map[fingerprint][]uint64) fingerprint {
+// winner returns the fingerprint of at least two voters that nobody contradicts, or that are a majority. It is empty
+// if there is none.
+func (c comparer) winner(votes map[fingerprint][]uint64) fingerprint {
 	for f, voters := range votes {
-		if len(voters) > 1 && len(voters) >= view.Quorum(len(c.view.Voters())) {
+		isMajority := len(voters) >= view.Quorum(len(c.view.Voters()))
+		if len(voters) > 1 && (len(votes) == 1 || isMajority) {
 			return f
 		}
 	}
@@ -104,15 +98,15 @@ func (c comparer) majority(votes map[fingerprint][]uint64) fingerprint {
 
 // recordOutvoted keeps the records of the members that were not compared, or not decided on.
 func (c comparer) recordOutvoted(votes map[fingerprint][]uint64, right fingerprint) error {
+	if right == "" {
+		return nil
+	}
 	state := c.observer.StateDir()
 	before := state.ReadOutvoted()
 	all := slices.Clone(before)
 	for f, voters := range votes {
-		isCleared := f == right || (right == "" && len(votes) == 1 && len(voters) > 1)
-		if isCleared || right != "" {
-			all = slices.DeleteFunc(all, func(m view.OutvotedMember) bool { return slices.Contains(voters, m.ID) })
-		}
-		if isCleared || right == "" {
+		all = slices.DeleteFunc(all, func(m view.OutvotedMember) bool { return slices.Contains(voters, m.ID) })
+		if f == right {
 			continue
 		}
 		for _, id := range voters {

@@ -109,9 +109,8 @@ func (all *passwordChanges) changeInEtcd(v view.View, a plan.Account, loginHosts
 	if len(a.Clients) > 0 {
 		add := plan.AddTemporaryUser{User: a.NextTemporaryUser(v)}
 		away := step.LoginSwitch{Clients: a.Clients, User: add.User}
-		pause, resume := away.Pause(v)
-		before = pause
-		if after = resume; len(pause) == 0 {
+		before, after = away.Pause(v)
+		if len(before) == 0 {
 			after = away.Checks(v, step.HasWantedPassword(a.User))
 		}
 		after = rollingBack(a.User, after)

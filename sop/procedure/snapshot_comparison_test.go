@@ -22,7 +22,7 @@ func TestABackupComesFromAMemberThatAgreesWithTheOthers(t *testing.T) {
 		g.Etcd().Revision = 100_000 // above that of the fake's snapshot
 		var damage func()           // happens after the observation, whose own hashes would show it
 		backUp := func(name string) view.View {
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // advances the fake clock, so that each backup has its own time
 			op := g.Operator()
 			op.Site.Throwaway = func(context.Context, string) (int64, uint32, error) { return 0, 0, nil }
 			op.On = func(r journal.Record) {
