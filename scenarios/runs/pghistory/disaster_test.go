@@ -22,7 +22,10 @@ func (s *site) strike(ctx context.Context) error {
 		return err
 	}
 	if s.outage != noOutage {
-		return s.beginOutage(ctx)
+		if err := s.beginOutage(ctx); err != nil {
+			return err
+		}
+		return s.hideHosts(ctx)
 	}
 	// etcd must not start at boot: without data, it could found a new cluster.
 	const loseData = killEtcd + "\nrm -r /data/etcd/member"

@@ -30,6 +30,8 @@ type history struct {
 	mishap    mishap
 	abandoned repairPoint
 	suspended suspension
+	unlisted  omission
+	boots     bootDelay
 }
 
 type (
@@ -122,7 +124,7 @@ func oneOf[T ~string](key string, field *T, values ...T) dimension {
 
 // dimensions lists the most harmless value of each dimension first. It is the default of parse.
 func (h *history) dimensions() []dimension {
-	return append(slices.Concat(h.disasterDimensions(), h.outageDimensions()), h.suspensionDimension())
+	return slices.Concat(h.disasterDimensions(), h.outageDimensions(), []dimension{h.suspensionDimension()}, h.unseenDimensions())
 }
 
 func (h *history) disasterDimensions() []dimension {
@@ -166,6 +168,7 @@ func draw(seed uint64) history {
 		h.drawOutage(random)
 	}
 	h.drawSuspension(seed)
+	h.drawUnseen(seed)
 	return h
 }
 
@@ -274,7 +277,7 @@ func parse(text string) (history, error) {
 	if len(given) > 0 {
 		return h, fmt.Errorf("unknown keys: %v", given)
 	}
-	return h, errors.Join(h.checkEvents(), h.checkOutage(), h.checkSuspension())
+	return h, errors.Join(h.checkEvents(), h.checkOutage(), h.checkSuspension(), h.checkUnlisted(), h.checkBoot())
 }
 
 func texts[T ~string](values []T) (all []string) {

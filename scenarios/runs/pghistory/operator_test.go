@@ -95,8 +95,7 @@ func (o *operator) runUntilKillPoint(ctx context.Context, cmd *exec.Cmd) error {
 // checkKillPoint returns an error until a recovery has got to the operator's kill point.
 func (o *operator) checkKillPoint(ctx context.Context) error {
 	if o.killsAt == whenSeeded {
-		state := filepath.Join(filepath.Dir(o.site.lab.Info().Inventory), ".etcdrill")
-		_, err := os.Stat(filepath.Join(state, "seed.etcd.json"))
+		_, err := os.Stat(filepath.Join(o.site.stateDir(), "seed.etcd.json"))
 		return err
 	}
 	for _, i := range o.site.shop.instances {
@@ -179,9 +178,17 @@ func (o *operator) insist(ctx context.Context, command []string, statuses ...int
 		if !slices.Contains(statuses, result.status) {
 			break
 		}
-		if removedTag, err := o.followTagAdvice(ctx, result.stderr); err != nil {
+		removedTag, err := o.followTagAdvice(ctx, result.stderr)
+		if err != nil {
 			return result, err
-		} else if !removedTag && slices.Equal(next, command) {
+		}
+		listedHosts := false
+		if command[0] != "status" { // the operator tries the repair first
+			if listedHosts, err = o.listHostsIfAsked(result.stderr); err != nil {
+				return result, err
+			}
+		}
+		if !removedTag && !listedHosts && slices.Equal(next, command) {
 			break
 		}
 		command = next
@@ -219,8 +226,14 @@ func (o *operator) followStatus(ctx context.Context) error {
 		}
 		advice, err := adviceIn(report.stdout, o.acceptsWaiver)
 		advice = slices.DeleteFunc(advice, func(r remedy) bool { return followed[fmt.Sprint(r)] })
-		if err != nil || len(advice) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(advice) == 0 {
+			if listedHosts, err := o.listHostsIfAsked(report.stdout); !listedHosts || err != nil {
+				return err
+			}
+			continue
 		}
 		followed[fmt.Sprint(advice[0])] = true
 		for _, command := range advice[0] {

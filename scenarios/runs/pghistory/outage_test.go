@@ -179,13 +179,7 @@ func (s *site) cutPower(ctx context.Context) error {
 
 // reconnectLeader ends the mishap leaderCutOff, or does so at once when the operator is done.
 func (o *operator) reconnectLeader(ctx, operating context.Context) error {
-	const delay = 3 * ttl / 2 * time.Second
-	_ = await(operating, commandTimeout, func() error {
-		if began := o.oracle.repairBegan.Load(); began == nil || time.Since(*began) < delay {
-			return errors.New("the key could still be there")
-		}
-		return nil
-	})
+	o.awaitAgeOfRepair(operating, 3*ttl/2*time.Second)
 	return o.site.shop.leader.unblock(ctx, etcdTraffic)
 }
 
@@ -198,17 +192,25 @@ func (o *operator) endOutage(ctx context.Context) error {
 	operating, done := context.WithCancel(ctx)
 	reconnected := make(chan error)
 	go func() { reconnected <- o.reconnectLeader(ctx, operating) }()
+	booted := make(chan error)
+	go func() { booted <- o.bootReplica(ctx, operating) }()
 	err := o.abandonRepair(ctx)
 	if err == nil {
 		err = o.followStatus(ctx)
 	}
 	done()
-	if err := errors.Join(err, <-reconnected); err != nil {
+	if err := errors.Join(err, <-reconnected, <-booted); err != nil {
 		return err
+	}
+	if s.boots != staysOn {
+		s.laggingReplica().silent = false
+		if err := o.followStatus(ctx); err != nil {
+			return err
+		}
 	}
 	after, _ := s.shop.leader.read(ctx, startOfPrimary)
 	// In the other cases, Patroni may demote it before etcdrill has changed anything.
-	isSettled := s.outage == lostQuorum || s.mishap == leaderKilled
+	isSettled := (s.outage == lostQuorum && s.boots == staysOn) || s.mishap == leaderKilled
 	if isSettled && len(before) > 0 && !slices.Equal(before, after) {
 		o.oracle.report(noDemotion, errors.New(s.shop.leader.name))
 	}

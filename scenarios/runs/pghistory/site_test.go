@@ -36,6 +36,12 @@ type site struct {
 	shop, other *scope // other may be nil
 	lastRow     atomic.Int64
 	copiedRows  []string // those in the copies that copyData has made
+	// wholeInventory is set while the inventory lacks hosts.
+	wholeInventory []byte
+}
+
+func (s *site) stateDir() string {
+	return filepath.Join(filepath.Dir(s.lab.Info().Inventory), ".etcdrill")
 }
 
 // The layout of a site, in addresses that the lab translates.

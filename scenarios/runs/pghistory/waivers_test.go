@@ -29,7 +29,7 @@ func (o *operator) acceptsWaiver(waiver string) bool {
 	case waiver == leaderWaiver+":"+o.site.shop.name: // the position in the snapshot
 		return o.site.victim != noHost && o.site.damage == olderData
 	}
-	return !strings.HasPrefix(waiver, leaderWaiver)
+	return !strings.HasPrefix(waiver, leaderWaiver) && !strings.HasPrefix(waiver, listingWaiver)
 }
 
 func (o *operator) isLost(i *instance) bool {

@@ -2,6 +2,7 @@ package pghistory
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -71,7 +72,9 @@ func (h history) inWords() string {
 		lines = append(lines, suspensionWords[h.suspended])
 	}
 	if h.outage != noOutage {
-		lines = append(lines, outageWords[h.outage], mishapWords[h.mishap], abandonWords[h.abandoned], "The operator follows status.", killWords[h.killed])
+		lines = append(lines, outageWords[h.outage], mishapWords[h.mishap], omissionWords[h.unlisted], h.boots.words(),
+			abandonWords[h.abandoned], "The operator follows status.", killWords[h.killed])
+		lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 		return strings.TrimSpace(strings.Join(lines, "\n"))
 	}
 	lines = append(lines, disasterWords[h.disaster])
