@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -187,7 +188,7 @@ func (s *session) ending(p plan.Procedure, res engine.Result, err error) output.
 		again = s.dryRunCommand(s.call.Bool("sudo")) // the advice must not turn a dry run into a real one
 	}
 	refusal, isRefused := errors.AsType[*plan.Refusal](err)
-	isOnlyPostponed := isRefused && refusal.Safeguard == "not-after" && !res.Changed
+	isOnlyPostponed := isRefused && slices.Contains([]string{"not-after", "consent"}, refusal.Safeguard) && !res.Changed
 	if isOnlyPostponed && s.call.Has("expect") {
 		again += " -expect=" + s.call.Text("expect") // the review still holds
 	}

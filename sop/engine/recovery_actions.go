@@ -32,6 +32,7 @@ func recordSeed(s *observe.Observer, a plan.RecordSeed, v view.View) error {
 		return err
 	}
 	seed.Auth = &auth
+	seed.ClearsAlarms = a.Snapshot.HasAlarms
 	if a.Snapshot.SHA256 == "" {
 		seed.Empty = emptyCluster(v, a.Token)
 	}

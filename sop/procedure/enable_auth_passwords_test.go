@@ -148,6 +148,34 @@ func TestAPasswordEndsWhilePatroniIsPaused(t *testing.T) {
 	})
 }
 
+func TestPatroniIsNotPausedIfItCouldNotBeResumed(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		_, isPaused := withRacingPatronis(g, "pg-test")
+		site{Rig: g}.put("/pg/pg-test/initialize", "1") // the identifier of another database
+		g.Ask("pg_etcd_password: " + nextClient)
+		g.Refusal(withRootPassword(g, fake.Secret), procedure.EnableAuth{}, "postgres-leader")
+		require.False(t, isPaused())
+	})
+}
+
+func TestAutobasesVariablesGiveTheClientsTheirLogin(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		for _, h := range fake.PgHosts {
+			g.World.Machines[h].Replace(config.PatroniPath, "  password: 'hush'\n", "")
+			g.World.Machines[h].Replace(config.VIPManagerPath, "etcd-password: \"hush\"\n", "")
+		}
+		g.Ask("patroni_etcd_username: patroni\npatroni_etcd_password: " + nextClient)
+		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		require.True(t, g.Etcd().Users["patroni"].Accepts(nextClient))
+		require.Empty(t, g.LockedOutClients())
+	})
+}
+
 func TestAPasswordIsPutBackIfAPatroniDoesNotFollowItsFile(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -48,7 +48,7 @@ func (d memberData) withSeed(v view.View, hasLogins bool) memberData {
 }
 
 func (d memberData) needsSeed(v view.View) bool {
-	return d.access.ChangesData || len(recovery.Scopes(v, d.snapshot)) > 0
+	return d.access.ChangesData || d.snapshot.HasAlarms || len(recovery.Scopes(v, d.snapshot)) > 0
 }
 
 // recordedSeed returns nil if no seed is recorded, or only one that admits others than was decided.

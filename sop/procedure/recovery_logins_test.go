@@ -237,6 +237,25 @@ func TestRecoveryAsksWhatOnlyTheUserKnows(t *testing.T) {
 	}
 }
 
+func TestRestoreDropsATemporaryUserThatNoClientHas(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		const temporary = "pg-test.etcdrill-1"
+		g.WithClients(3)
+		a := accesses[2]
+		a.enter(g, accesses[0])
+		g.Etcd().Users[temporary] = &fake.User{Password: "replaced since", Roles: []string{"pg-test"}}
+		g.MustAs(a.operator(g), g.Snapshot())
+		g.StopEtcd(fake.Hosts[:3]...)
+		g.WipeData(fake.Hosts[:3]...)
+		time.Sleep(time.Minute)
+		g.MustAs(a.operator(g), g.Restore(time.Now()))
+		require.Contains(t, g.Etcd().Users, "pg-test")
+		require.NotContains(t, g.Etcd().Users, temporary)
+	})
+}
+
 func TestRestoreTakesTheUsersOfTheSnapshotOnRequest(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -182,6 +182,8 @@ type Saved struct {
 	// UnpackSnapshot makes of it.
 	Compressed bool `json:"compressed,omitempty"`
 	NoChecksum bool `json:"no_checksum,omitempty"`
+	// HasAlarms is read from the file.
+	HasAlarms bool `json:"-"`
 	// Leaders maps the snapshot's leader keys, such as Patroni's, to the leaders' names. It is
 	// read from the file, so it does not depend on which tool saved the snapshot.
 	Leaders map[string]string `json:"-"`

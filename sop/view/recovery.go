@@ -19,6 +19,8 @@ type Seed struct {
 	RaftIndex uint64            `json:"raft_index,omitempty"`
 	Edits     []datadir.KeyEdit `json:"edits,omitempty"`
 	Pauses    []Pause           `json:"pauses,omitempty"` // as they are stored by the Edits
+	// ClearsAlarms is set if the snapshot has alarms.
+	ClearsAlarms bool `json:"clears_alarms,omitempty"`
 	// Auth is who may connect. Releases before 11 left that to the snapshot, and recorded nil.
 	Auth *datadir.Auth `json:"auth,omitempty"`
 }

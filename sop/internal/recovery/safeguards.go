@@ -34,6 +34,14 @@ func CanPause(snapshot view.Saved, wasInUse bool) plan.Safeguard {
 	})
 }
 
+// SafeguardsIfPaused are the Safeguards of a scope that is about to be paused, and that its run has to resume.
+func SafeguardsIfPaused(prefix string) []plan.Safeguard {
+	return safeguardsFor(func(v view.View) (Paused, bool) {
+		live, exists := LiveScope(v, prefix)
+		return live.Choice(v), exists && !live.IsPaused()
+	})
+}
+
 // Safeguards must hold before anything is done to a paused scope.
 func Safeguards(prefix string) []plan.Safeguard {
 	return safeguardsFor(func(v view.View) (Paused, bool) { return PausedScope(v, prefix) })

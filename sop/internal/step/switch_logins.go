@@ -200,8 +200,9 @@ func (s LoginSwitch) IsComplete(v view.View) error {
 	return nil
 }
 
-// Pause returns the steps that pause the clients' Patronis, and those that test their logins and resume them. A paused Patroni that is locked
-// out keeps its primary. It leaves out a scope that is paused already, by a user or by an earlier run.
+// Pause returns the steps that pause the clients' Patronis, and those that test their logins and resume them. A paused
+// Patroni that is locked out keeps its primary. A scope that could not be resumed is refused before its pause.
+// Pause leaves out a scope that is paused already, by a user or by an earlier run.
 func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
 	if !v.ReadsPostgresData {
 		return nil, nil
@@ -215,7 +216,8 @@ func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
 		live, _ := recovery.LiveScope(v, scope.Prefix)
 		if r := scope.PauseOnRequest(v); r.Precaution == recovery.PauseFirst {
 			paused := pausedScope{Scope: scope, target: target, hosts: scope.Hosts(v), unpausedRevision: &live.ConfigRevision}
-			pause = append(pause, paused.inLane(v, PauseForRepair(v, r, target), WaitForPause(v, scope))...)
+			first := WithSafeguards(PauseForRepair(v, r, target), recovery.SafeguardsIfPaused(scope.Prefix)...)
+			pause = append(pause, paused.inLane(v, first, WaitForPause(v, scope))...)
 			resume = append(resume, paused.inLane(v, s.waitForWrites(v, scope), paused.waitForLeader(v), paused.resume())...)
 		}
 	}

@@ -18,7 +18,7 @@ func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file 
 	} else {
 		err = UnpackSnapshot(ctx, backup.From, file)
 	}
-	isUnchanged := seed.Empty == nil && len(seed.Edits) == 0 && seed.Auth == nil
+	isUnchanged := seed.Empty == nil && len(seed.Edits) == 0 && seed.Auth == nil && !seed.ClearsAlarms
 	if err != nil || isUnchanged {
 		return backup.SHA256, err
 	}
@@ -34,6 +34,11 @@ func WriteSeeded(ctx context.Context, backup host.PutFile, seed view.Seed, file 
 	if seed.Auth != nil {
 		if err := datadir.ReplaceAuth(file, *seed.Auth); err != nil {
 			return "", fmt.Errorf("write the users and roles: %w", err)
+		}
+	}
+	if seed.ClearsAlarms {
+		if err := datadir.ClearAlarms(file); err != nil {
+			return "", fmt.Errorf("remove the old cluster's alarms: %w", err)
 		}
 	}
 	saved, err := VerifySnapshot(file)

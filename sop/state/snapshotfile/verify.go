@@ -53,7 +53,8 @@ func DescribeSnapshot(f io.ReaderAt, sum *datadir.TrailerCheck, strict bool) (vi
 		return view.Saved{}, err
 	}
 	saved := view.Saved{Bytes: sums.Bytes, SHA256: sums.Backend, FileSHA: sums.File, Revision: b.Revision, Index: b.Index, Keys: b.Keys,
-		Compacted: b.Compacted, Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth.On, Leaders: b.Leaders}
+		Compacted: b.Compacted, Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth.On, Leaders: b.Leaders,
+		HasAlarms: b.HasAlarms}
 	return view.WithSnapshotAuth(view.WithPatroniKeys(saved, b.Patroni), b.Auth), nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/localfile"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/state/backupdir"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
@@ -62,6 +63,18 @@ func (d Dir) Backups(now time.Time) []backupdir.Backup {
 // BackupDirs returns the directories that have got backups of a cluster, or of any if there are none of that one.
 func (d Dir) BackupDirs(own uint64, now time.Time) []string {
 	return directoriesOf(ofOwnCluster(d.recordedSnapshots(now), own))
+}
+
+// LostDirectory describes the last backup, if its directory of backups no longer exists.
+func (d Dir) LostDirectory(own uint64, now time.Time) (all []view.SkippedBackup) {
+	recorded := ofOwnCluster(d.recordedSnapshots(now), own)
+	if len(recorded) == 0 {
+		return nil
+	}
+	if last := recorded[len(recorded)-1]; last.Series != nil && !localfile.Exists(filepath.Dir(last.Path)) {
+		all = append(all, view.SkippedBackup{Path: last.Path, Why: "its directory has been moved, deleted or unmounted", IsGone: true})
+	}
+	return all
 }
 
 func directoriesOf(recorded []view.Saved) (dirs []string) {

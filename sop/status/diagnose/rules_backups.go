@@ -44,6 +44,7 @@ func examineBackups(state statedir.Dir, v view.View) view.View {
 	}
 	own := cmp.Or(v.ClusterID(), v.Admin.ClusterID)
 	v.Admin.Snapshot = state.NewestSnapshotThat(own, v.Taken, func(b backupdir.Backup) bool { return verify(b.Saved) == nil })
+	v.Admin.SkippedBackups = state.LostDirectory(own, v.Taken)
 	used := cmp.Or(v.Admin.Snapshot, new(view.Saved))
 	for _, dir := range state.BackupDirs(own, v.Taken) {
 		v.Admin.SkippedBackups = append(v.Admin.SkippedBackups, backupdir.SkippedAfter(dir, *used, verify)...)

@@ -152,6 +152,13 @@ func salvageBackup(r remains, f *advice.Finding) bool {
 
 // rebuildEmpty is the last resort: there is no survivor and no snapshot.
 func rebuildEmpty(r remains, f *advice.Finding) bool {
+	for _, b := range r.view.Admin.SkippedBackups {
+		if b.IsGone {
+			f.Instruct(fmt.Sprintf("There was a backup, %s, but %s. Find it, and run restore with that file. "+
+				"Only if every backup is gone for good, rebuild the cluster as the page backup-restore.md describes.", b.Path, b.Why))
+			return true
+		}
+	}
 	f.Add("No snapshot is known here. If you have a backup, run restore with " +
 		"that file. If the cluster was moved, correct the inventory.")
 	const condition = "the data is gone for good, and there is no backup"

@@ -28,6 +28,7 @@ type Backend struct {
 	Voters    []string            // the first peer URL of each
 	URLsOf    map[uint64][]string // the peer URLs, by member ID
 	Storage   string              // storage version; empty before 3.6
+	HasAlarms bool
 	Auth      Auth
 	Leaders   map[string]string // values of leader keys, such as Patroni's
 	Patroni   map[string]string // values of the keys that describe Patroni's scopes and instances
@@ -64,6 +65,8 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 			hasKeys = hasKeys || string(key) == "key"
 		case "key":
 			return b.readRevision(key, value, live, []byte(uncounted), strict)
+		case alarmBucket:
+			b.HasAlarms = true
 		case "members":
 			members.readEntry(value)
 		case authBucket, usersBucket, rolesBucket:

@@ -32,6 +32,20 @@ func EditKeys(snapshot string, edits []KeyEdit) error {
 	return updateSnapshot(snapshot, func(tx *bbolt.Tx) error { return applyEdits(tx, edits) })
 }
 
+const alarmBucket = "alarm"
+
+// ClearAlarms removes the alarms from a snapshot file. They name members of the old cluster, and would keep a
+// restored one from accepting writes. etcd raises an alarm again if its cause remains.
+func ClearAlarms(snapshot string) error {
+	return updateSnapshot(snapshot, func(tx *bbolt.Tx) error {
+		if err := tx.DeleteBucket([]byte(alarmBucket)); err != nil {
+			return err
+		}
+		_, err := tx.CreateBucket([]byte(alarmBucket))
+		return err
+	})
+}
+
 // An EmptyCluster describes the database of a cluster without keys. etcdutl keeps both fields as
 // it finds them, and without them etcd cannot tell the version of its storage.
 type EmptyCluster struct {
