@@ -91,6 +91,13 @@ func newApplyRecord(p reconcile.Procedure, res engine.Result, refused error) app
 			record.Steps = append(record.Steps, step)
 		}
 	}
+	drift := differenceRecord{Kind: reconcile.Drifted}
+	for _, d := range p.Drifts() {
+		drift.Texts = append(drift.Texts, d.Text)
+	}
+	if len(drift.Texts) > 0 {
+		record.Differences = append(record.Differences, drift)
+	}
 	return record
 }
 
@@ -128,6 +135,9 @@ func (s *session) differencesText(p reconcile.Procedure, res engine.Result, reco
 		return b.String() + "\n"
 	}
 	b.WriteString(notesText(res.Plan, res.View))
+	if len(p.Forecasts()) == 0 { // there is only drift
+		return b.String()
+	}
 	var caveat string
 	for _, f := range p.Forecasts() {
 		if !f.IsDone {
@@ -163,7 +173,8 @@ func differenceTable(all []differenceRecord) string {
 		if d.Done {
 			command += " (done)"
 		}
-		fmt.Fprintf(&b, "%-*s  %-*s  %s\n", kindWidth, d.Kind, textWidth, textfmt.Plain(d.Texts[0], true), command)
+		line := fmt.Sprintf("%-*s  %-*s  %s", kindWidth, d.Kind, textWidth, textfmt.Plain(d.Texts[0], true), command)
+		b.WriteString(strings.TrimRight(line, " ") + "\n")
 		for _, text := range d.Texts[1:] {
 			fmt.Fprintf(&b, "%-*s  %s\n", kindWidth, "", textfmt.Plain(text, true))
 		}

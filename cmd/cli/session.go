@@ -27,7 +27,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/output"
-	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -106,7 +105,7 @@ func (s *session) useInventory(inv *inventory.Inventory, name string) (err error
 	state, keys := inv.Dirs()
 	s.site = &observe.Site{
 		Inventory: inv.Path, Loaded: inv, Progress: s.progress(), Group: name, Edit: "edit",
-		State: state, PKI: pki.Dir(keys),
+		State: state, PKI: keys,
 		Resolve: net.DefaultResolver.LookupHost, Ask: observe.AskVersion, Etcdutl: etcdutl.Run, Free: localfile.FreeBytes,
 		Now: time.Now, Random: rand.Reader, Deadlines: plan.LongerDeadlines(s.group.TimeoutFactor), Self: engine.Self(),
 		Meter: observe.NewMeter(time.Now), Throwaway: throwaway.Restore,

@@ -108,6 +108,9 @@ func (v Version) RemovedSettings() map[string]string {
 	return all
 }
 
+// IsTooOld reports whether a release is known to be older than the oldest that is supported.
+func (v Version) IsTooOld() bool { return !v.IsZero() && v.Compare(etcdMinors[0].first()) < 0 }
+
 // OldestEtcd returns the oldest supported minor version, such as "3.4".
 func OldestEtcd() string { return etcdMinors[0].Tested.Line() }
 

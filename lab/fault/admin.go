@@ -69,7 +69,7 @@ func RememberOther(group string) Fault {
 
 // LoseCA deletes the cluster's CA and keys from the admin host.
 func LoseCA() Fault {
-	return beside{"lost CA", "delete the CA on the admin host", "fault.LoseCA()", func(g *Ground) error { return os.RemoveAll(string(g.PKI)) }, []string{"files"}}
+	return beside{"lost CA", "delete the CA on the admin host", "fault.LoseCA()", func(g *Ground) error { return os.RemoveAll(g.PKI.Root) }, []string{"files"}}
 }
 
 // EditInventory replaces text in the inventory, as a manual edit would.

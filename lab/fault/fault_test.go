@@ -26,6 +26,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 // all returns every fault, for tests of the properties that they share.
@@ -369,7 +370,7 @@ func TestMistrustIsFelt(t *testing.T) {
 		"tls: failed to verify certificate: x509: certificate signed by unknown authority": true,
 		"": false, "connect: connection refused": false,
 	} {
-		w, err := Strike(t.Context(), &Ground{Lab: village{shy{said: said}}, Cast: troupe("a", "b"), Images: t.TempDir(), PKI: "pki"}, WrongCA(Follower))
+		w, err := Strike(t.Context(), &Ground{Lab: village{shy{said: said}}, Cast: troupe("a", "b"), Images: t.TempDir(), PKI: pki.DirAt("pki")}, WrongCA(Follower))
 		require.NoError(t, err)
 		require.Equal(t, bit, w.Bit(t.Context()) == nil, said)
 	}

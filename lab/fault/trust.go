@@ -37,7 +37,7 @@ func (t trust) Roles() []Role  { return []Role{t.who} }
 
 func (t trust) Probe(g *Ground) error {
 	var err error
-	if g.Images == "" || g.PKI == "" {
+	if g.Images == "" || g.PKI.Root == "" {
 		err = unsupported(g, "it has no CA of its own to issue certificates with")
 	}
 	return errors.Join(err, t.who.Check())

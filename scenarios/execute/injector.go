@@ -22,6 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
+	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -103,7 +104,7 @@ func (ex *Executor) NewInjector(strikes []scenario.Strike, subject string, seed 
 		k.Env.Layout, k.Env.Addresses = ex.Rig.Paths, ex.Rig.Layout.Addresses()
 	}
 	if ex.Rig.PlainHTTP() {
-		k.Env.PKI = ""
+		k.Env.PKI = pki.Dir{}
 	}
 	return k, nil
 }

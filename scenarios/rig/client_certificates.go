@@ -55,7 +55,7 @@ func (r *Rig) clientCertificates(ctx context.Context, name string, own []keyPair
 		defer r.followed.mu.Unlock()
 		return r.followed.certificates
 	}
-	ofAdminHost := func() []*tls.Certificate { return certificatesFrom(pemFilesIn(string(r.PKI()))) }
+	ofAdminHost := func() []*tls.Certificate { return certificatesFrom(pemFilesIn(r.PKI().Root)) }
 	ofMember := func() (all []*tls.Certificate) {
 		for _, files := range own {
 			if pair, err := r.readKeyPair(ctx, name, files); err == nil {

@@ -154,7 +154,7 @@ func TestConnectionFollowsTheRunningMember(t *testing.T) {
 	require.ErrorIs(t, connect(), ErrUnreached)
 	require.ErrorIs(t, r.Unreached([]string{fakeMember}), ErrUnreached)
 
-	require.NoError(t, pki.Dir(filepath.Join(string(r.PKI()), "elsewhere")).Save(third))
+	require.NoError(t, pki.DirAt(filepath.Join(r.PKI().Root, "elsewhere")).Save(third))
 	l.start(t, "2379", "own", "third")
 	require.NoError(t, connect(), "a CA anywhere below files/pki")
 	require.NoError(t, r.Unreached([]string{fakeMember}))

@@ -33,7 +33,7 @@ func (r *Rig) Operator(run string) *Operator {
 	o.Site = &observe.Site{
 		Etcdutl:   etcdutl.Run,
 		Inventory: r.Inventory(), Group: r.Group, Edit: "edit",
-		State: r.State(), PKI: r.PKI(),
+		State: r.State(), PKI: r.PKI().Root,
 		Hosts: func(spec inventory.Host) (host.Host, error) {
 			return r.Backend.HostFromAdmin(r.Address(spec.Name)), nil
 		},

@@ -146,7 +146,7 @@ func (r *Rig) State() string { return filepath.Join(filepath.Dir(r.Inventory()),
 
 // PKI returns the directory of the lab's CA.
 func (r *Rig) PKI() pki.Dir {
-	return pki.Dir(filepath.Join(filepath.Dir(r.Inventory()), "files", "pki"))
+	return pki.DirAt(filepath.Join(filepath.Dir(r.Inventory()), "files", "pki"))
 }
 
 // ErrInfrastructure means that a check could not be made, because the lab or the check's own tools

@@ -37,7 +37,7 @@ func (r *Rig) standIns(tools, dir, line string) (*standIns, error) {
 		return s, err
 	}
 	errs := []error{
-		os.MkdirAll(string(r.PKI()), 0o755), os.MkdirAll(r.State(), 0o700),
+		os.MkdirAll(r.PKI().Root, 0o755), os.MkdirAll(r.State(), 0o700),
 		os.Mkdir(filepath.Join(tools, "empty"), 0o700), os.WriteFile(filepath.Join(tools, "empty.yml"), nil, 0o600),
 	}
 	projects := projectsOf(dir, line)
@@ -110,7 +110,7 @@ func (s *standIns) project(dir string) error {
 var mountPoints = []string{"files", "files/pki", ".etcdrill"}
 
 func (s *standIns) keysAndState(dir string) {
-	s.add(filepath.Join(dir, "files", "pki"), string(s.rig.PKI()))
+	s.add(filepath.Join(dir, "files", "pki"), s.rig.PKI().Root)
 	s.add(filepath.Join(dir, ".etcdrill"), s.rig.State())
 }
 

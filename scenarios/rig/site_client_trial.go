@@ -222,7 +222,7 @@ func (r *Rig) TryAdvertised(ctx context.Context, name, endpoint string, clients 
 		return errNoMember
 	}
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
-	for _, cert := range pemFilesIn(string(r.PKI())).certs {
+	for _, cert := range pemFilesIn(r.PKI().Root).certs {
 		config.RootCAs.AppendCertsFromPEM(cert)
 	}
 	config.RootCAs.AppendCertsFromPEM(m.trustedPEM)

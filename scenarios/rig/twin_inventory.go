@@ -104,6 +104,8 @@ func ForLab(content []byte, g *inventory.Group, etcds ...string) (text []byte, l
 			"a lab uses its own packages"},
 		{g.ClientCert != "" || g.ClientKey != "" || g.ClientCA != "", []string{"etcd_client_cert", "etcd_client_key", "etcd_client_ca"},
 			"a lab uses its own CA, never production's key"},
+		{g.CACertFrom != "", []string{"etcd_ca_cert_from", "etcd_ca_key_from"},
+			"a lab uses its own CA, never production's key"},
 		{g.Scheme == "http", []string{"etcd_scheme"},
 			"lab members always use TLS"},
 		{form == config.Env, []string{"etcd_conf", "etcd_conf_form"},

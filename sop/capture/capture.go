@@ -241,6 +241,7 @@ type Client struct {
 	Timing    *Timing  `yaml:"timing,omitempty"`
 	// EndpointKey is the key of Patroni's section etcd3 that names its only endpoint. It is empty for hosts.
 	EndpointKey string `yaml:"endpoint-key,omitempty" rule:"host|url"`
+	ByUnit      bool   `yaml:"by-unit,omitempty"`     // only the unit or the process that reads the file shows where it is
 	UseProxies  bool   `yaml:"use-proxies,omitempty"` // Patroni does not discover the members
 }
 

@@ -61,7 +61,7 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 		if err != nil {
 			return "", err
 		}
-		return "", s.PKI.Save(ca)
+		return "", v.Admin.PKIDir.Save(ca)
 	case plan.IssueCert:
 		return "", issueCerts(s, a, v)
 	case plan.RenewCert:

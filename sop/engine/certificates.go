@@ -17,7 +17,7 @@ import (
 )
 
 func issueCerts(s *observe.Observer, a plan.IssueCert, v view.View) error {
-	ca, err := s.PKI.Load()
+	ca, err := v.Admin.PKIDir.Load()
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func issuePair(s *observe.Observer, ca *pki.CA, p view.KeyPair, v view.View) err
 			p.Cert)
 	}
 	t := plan.CertTemplate(p, v)
-	pair, err := s.PKI.LoadPair(p.FileName(v))
+	pair, err := v.Admin.PKIDir.LoadPair(p.FileName(v))
 	var key crypto.Signer
 	if err == nil && p.MatchesHost(v, p.StoredCert(v)) { // the member's key in files/pki is not replaced
 		key, err = certs.ParseKey(pair.KeyPEM)
@@ -52,7 +52,7 @@ func issuePair(s *observe.Observer, ca *pki.CA, p view.KeyPair, v view.View) err
 	if pair.CSRPEM, err = certs.Request(s.Random, t, key); err != nil {
 		return err
 	}
-	return s.PKI.SavePair(p.FileName(v), pair)
+	return v.Admin.PKIDir.SavePair(p.FileName(v), pair)
 }
 
 func renewCert(s *observe.Observer, a plan.RenewCert, v view.View) (string, error) {
@@ -80,7 +80,7 @@ func renewPair(s *observe.Observer, p view.KeyPair, v view.View) (view.RenewedCe
 		replaced, err := pki.Fingerprint(p.CertOnHost(v))
 		return view.RenewedCert{Cert: supplied, At: s.Now(), Replaces: replaced}, err
 	}
-	ca, err := s.PKI.Load()
+	ca, err := v.Admin.PKIDir.Load()
 	if err != nil {
 		return view.RenewedCert{}, err
 	}
@@ -94,39 +94,40 @@ func renewPair(s *observe.Observer, p view.KeyPair, v view.View) (view.RenewedCe
 	}
 	cert = certs.Chain(cert, t.PublicKey, ca.CertPEM)
 	name := p.FileName(v)
-	if pair, missing := s.PKI.LoadPair(name); missing == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
+	if pair, missing := v.Admin.PKIDir.LoadPair(name); missing == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
 		if step.IsOnlyCopy(p, v) {
-			err = atomicfile.Write(s.PKI.CertPath(name)+".supplied-"+plan.Stamp(s.Now()), pair.CertPEM, 0o644)
+			err = atomicfile.Write(v.Admin.PKIDir.CertPath(name)+".supplied-"+plan.Stamp(s.Now()), pair.CertPEM, 0o644)
 		}
 		if pair.CertPEM = cert; err == nil {
-			err = s.PKI.SavePair(name, pair)
+			err = v.Admin.PKIDir.SavePair(name, pair)
 		}
 	}
 	return view.RenewedCert{Cert: cert, At: s.Now()}, err
 }
 
 func changeCA(s *observe.Observer, a plan.ChangeCA) (string, error) {
+	keys := pki.DirAt(s.PKI)
 	switch a.Do {
 	case plan.MakeNext:
 		ca, err := pki.NewCANamed(s.Random, s.Now(), pki.CAName+"-"+plan.Stamp(s.Now()))
 		if err != nil {
 			return "", err
 		}
-		return ca.String(), s.PKI.SaveNext(ca)
+		return ca.String(), keys.SaveNext(ca)
 	case plan.RenewCAVerb:
-		return "", s.PKI.RenewCA(s.Random, s.Now(), a.Stamp)
+		return "", keys.RenewCA(s.Random, s.Now(), a.Stamp)
 	case plan.TrustNext:
-		return "", s.PKI.TrustNext()
+		return "", keys.TrustNext()
 	case plan.SignWithNext:
-		return "", s.PKI.SignWithNext()
+		return "", keys.SignWithNext()
 	case plan.TrustOldNoMore:
-		return "", s.PKI.TrustOldNoMore()
+		return "", keys.TrustOldNoMore()
 	case plan.TrustNextNoMore:
-		return "", s.PKI.TrustNextNoMore()
+		return "", keys.TrustNextNoMore()
 	case plan.PutOldAside:
-		return s.PKI.RetireOld(a.Stamp)
+		return keys.RetireOld(a.Stamp)
 	case plan.PutNextAside:
-		return s.PKI.RetireNext(a.Stamp)
+		return keys.RetireNext(a.Stamp)
 	}
 	return "", fmt.Errorf("unknown CA change %q", a.Do)
 }

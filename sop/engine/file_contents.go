@@ -80,7 +80,7 @@ func renderResigned(s *observe.Observer, a plan.Resign, v view.View) (host.Write
 	if err != nil {
 		return host.WriteFile{}, err
 	}
-	ca, err := s.PKI.Load()
+	ca, err := v.Admin.PKIDir.Load()
 	if err != nil {
 		return host.WriteFile{}, err
 	}

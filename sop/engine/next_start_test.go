@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 )
 
@@ -200,7 +201,7 @@ func TestRepairKeepsTLSFilesThatAnotherSettingUses(t *testing.T) {
 			g.PutFile(name, "/etc/etcd/other.crt", g.FileOn(fake.Hosts[0], config.ServerCertPath))
 			g.PutFile(name, config.ConfPath, strings.Replace(conf, c.right, c.wrong, c.count))
 			op, repair := g.Operator(), procedure.RepairMember{Hosts: []string{name}, Since: time.Now()}
-			require.NoError(t, os.Remove(op.Site.PKI.CertPath("etcd-2"))) // as if another tool had issued it
+			require.NoError(t, os.Remove(pki.DirAt(op.Site.PKI).CertPath("etcd-2"))) // as if another tool had issued it
 			require.Contains(t, g.Refusal(op, repair, "tls-paths").Found, c.found)
 			require.Equal(t, key, g.FileOn(name, config.ServerKeyPath))
 		})

@@ -75,7 +75,7 @@ func TestRotationReturnsFromACAThatPatroniRejects(t *testing.T) {
 		g.Refused(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}, "clients-accepted")
 
 		abandon := procedure.RotateAuthority{Phase: view.Abandon}
-		old, next := string(g.PKI())+"/ca/old", string(g.PKI())+"/ca/next"
+		old, next := g.PKI().Root+"/ca/old", g.PKI().Root+"/ca/next"
 		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Hint.String(), "mv "+old+" "+next)
 		require.NoError(t, os.Rename(old, next))
 		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Found, "must stay trusted")
@@ -151,7 +151,7 @@ func TestAuthenticationThatOnlyPatroniRejectsIsRolledBack(t *testing.T) {
 // supplyCAWithoutKeyUsage does what a plain openssl req -x509 does.
 func supplyCAWithoutKeyUsage(g *fake.Rig) {
 	require.NoError(g.T, g.PKI().SaveNext(fake.NewCA(g, "company-ca")))
-	dir := filepath.Join(string(g.PKI()), "ca/next")
+	dir := filepath.Join(g.PKI().Root, "ca/next")
 	text, err := os.ReadFile(filepath.Join(dir, "ca.key"))
 	require.NoError(g.T, err)
 	key, err := certs.ParseKey(text)
@@ -203,7 +203,7 @@ func TestFlawedSuppliedCertificateIsRefused(t *testing.T) {
 		g.WithCerts(3)
 		ca, err := g.PKI().Load()
 		require.NoError(t, err)
-		text, err := os.ReadFile(filepath.Join(string(g.PKI()), "ca/ca.key"))
+		text, err := os.ReadFile(filepath.Join(g.PKI().Root, "ca/ca.key"))
 		require.NoError(t, err)
 		key, err := certs.ParseKey(text)
 		require.NoError(t, err)

@@ -60,6 +60,10 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withBusyPatronis),
 		notInRollback: "the gate checks each action",
 	}, {
+		name:          "VIPs in a defragmentation",
+		apply:         forAnyProcedure(withVIPsKept),
+		notInRollback: "a rollback defragments nothing",
+	}, {
 		name:          "VIPs in an outage",
 		apply:         forAnyProcedure(withVIPWarning),
 		notInRollback: "the plan has warned of the same restart",
@@ -147,6 +151,10 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withActivations),
 		after:         []string{"shared certificates"},
 		notInRollback: "it is only for the digest, and a rollback has none",
+	}, {
+		name:          "unsupported etcd",
+		apply:         withSupportedEtcd,
+		notInRollback: "a rollback is a repair",
 	}, {
 		name:          "inventory",
 		apply:         withInventorySafeguards,

@@ -125,6 +125,21 @@ func TestComparisonDoesNotEndARepair(t *testing.T) {
 	})
 }
 
+func TestDefragIsRefusedIfItTakesTheVIPDown(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithPostgresOnMembers()
+		g.Waste(500<<20, fake.Hosts[:3]...)
+		primary := g.World.Machines[fake.Hosts[0]]
+		primary.Programs[config.VIPManagerBin] = "5.2.0"
+		g.Refusal(g.Operator(), procedure.Defragment{}, "vip-stays-up")
+		_, status := g.Status(g.Operator())
+		require.Contains(g.T, status, "vip-manager 5.2.0 is newer than 5.1")
+		primary.Programs[config.VIPManagerBin] = "5.0.0"
+		g.Must(procedure.Defragment{})
+	})
+}
+
 func TestStopClusterWatchesTheVIP(t *testing.T) {
 	testenv.Slow(t)
 	for _, c := range []struct {

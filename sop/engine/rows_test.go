@@ -20,7 +20,6 @@ import (
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -91,7 +90,7 @@ func newStubRun(t *testing.T, v view.View) *stubRun {
 	}
 	dir := t.TempDir()
 	site := (&observe.Site{
-		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd", State: dir, PKI: pki.Dir(filepath.Join(dir, "pki")),
+		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd", State: dir, PKI: filepath.Join(dir, "pki"),
 		Now: Now, Random: rand.NewChaCha8([32]byte{}),
 		Deadlines: plan.Deadlines{plan.Looking: time.Minute, plan.Connecting: time.Minute, plan.Inspecting: time.Minute},
 		Dial:      func(context.Context, string) (observe.Etcd, error) { return nil, errStub },

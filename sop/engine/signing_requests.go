@@ -24,7 +24,7 @@ func withSigningRequests(ctx context.Context, s *observe.Observer, pl plan.Plan,
 	}
 	var paths []string
 	for _, request := range signingRequests(pl, v, refusal) {
-		path := s.PKI.CSRPath(request.Name)
+		path := v.Admin.PKIDir.CSRPath(request.Name)
 		if slices.Contains(paths, path) {
 			continue
 		}
@@ -39,7 +39,7 @@ func withSigningRequests(ctx context.Context, s *observe.Observer, pl plan.Plan,
 		"with the requested names: %s. "+
 		"Save each certificate, with that of the issuing CA if there is one, as %s, and run the same command again. "+
 		"If the CA's key was in files/pki, restore files/pki/ca/ca.key instead",
-		strings.Join(paths, ", "), s.PKI.CertPath("NAME")))
+		strings.Join(paths, ", "), v.Admin.PKIDir.CertPath("NAME")))
 	return err
 }
 
@@ -59,7 +59,7 @@ func signingRequests(pl plan.Plan, v view.View, refusal *plan.Refusal) []plan.Si
 
 // writeSigningRequest does not store a key that it reads from a host.
 func writeSigningRequest(ctx context.Context, s *observe.Observer, v view.View, request plan.SigningRequest) error {
-	dir := s.PKI
+	dir := v.Admin.PKIDir
 	if request.KeyHost == "" {
 		_, err := dir.RequestLike(s.Random, request.Name, request.Template)
 		return err

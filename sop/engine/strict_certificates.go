@@ -99,7 +99,7 @@ func (f flawedCert) howToReplace(v view.View) advice.Text {
 			return advice.Say("cancel the rotation: %s; then begin again with a CA from: %s",
 				advice.RotateCA(view.Abandon), create)
 		}
-		create.Shell = "(cd " + advice.QuoteArgument(string(v.Admin.PKIDir)+"/ca/next") +
+		create.Shell = "(cd " + advice.QuoteArgument(v.Admin.PKIDir.Root+"/ca/next") +
 			" && " + create.Shell + ")"
 		return advice.Say("make that CA's certificate again, for the same key: %s", create)
 	case f.cert.IsCA:

@@ -24,7 +24,7 @@ func renderTLS(s *observe.Observer, a plan.Install, v view.View) (_ host.WriteFi
 		w.Content, err = guard.WantedTLSContent(v, a)
 		return w, err
 	}
-	pair, err := s.PKI.LoadPair(guard.InstalledPair(v, a).FileName(v))
+	pair, err := v.Admin.PKIDir.LoadPair(guard.InstalledPair(v, a).FileName(v))
 	w.Content = pair.KeyPEM
 	return w, err
 }

@@ -46,6 +46,7 @@ type Group struct {
 	BinaryFrom                      string // path on the admin host; "" unless set
 	BinarySHA256                    string // hex, lower case; "" unless set
 	ClientCert, ClientKey, ClientCA string // paths on the admin host; "" unless set
+	CACertFrom, CAKeyFrom           string // likewise
 	Unit                            string // systemd unit
 	Conf                            string // path of a member's configuration
 	ConfForm                        string // yaml, env or flags; "" means derived from the path
@@ -229,6 +230,8 @@ func (v *Inventory) members(name string) (*Group, error) {
 	g.ClientCert = agreed(hosts, own, func(x values) string { return x.text("etcd_client_cert", "") })
 	g.ClientKey = agreed(hosts, own, func(x values) string { return x.text("etcd_client_key", "") })
 	g.ClientCA = agreed(hosts, own, func(x values) string { return x.text("etcd_client_ca", "") })
+	g.CACertFrom = agreed(hosts, own, func(x values) string { return x.text(varname.CACertFrom, "") })
+	g.CAKeyFrom = agreed(hosts, own, func(x values) string { return x.text(varname.CAKeyFrom, "") })
 	g.Unit = agreed(hosts, own, func(x values) string { return matching(x.text("etcd_systemd_unit", ""), unitPattern, "etcd.service") })
 	g.Conf = agreed(hosts, own, func(x values) string { return x.text("etcd_conf", "/etc/etcd/etcd.conf") })
 	g.ConfForm = agreed(hosts, own, func(x values) string { return x.text("etcd_conf_form", "") })

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 )
 
 // ErrNoGroup means that there is no group with the given name, or that no name was given and
@@ -247,7 +249,7 @@ func (v *Inventory) Choose(name string) (string, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	names := v.etcdGroups()
-	if name != "" {
+	if name = cmp.Or(name, v.groupVars("all").text(varname.MembersGroup, "")); name != "" {
 		if _, ok := v.groups[name]; ok {
 			return name, nil
 		}
@@ -263,7 +265,7 @@ func (v *Inventory) Choose(name string) (string, error) {
 }
 
 func (v *Inventory) noGroup(name string) error {
-	there := "it has no hosts in a group etcd or etcd_cluster, and none with etcd_seq; name the group with CLUSTER=GROUP"
+	there := "it has no hosts in a group etcd or etcd_cluster, and none with etcd_seq"
 	if names := v.etcdGroups(); len(names) > 0 {
 		there = "groups with members: " + strings.Join(names, ", ")
 	}
@@ -271,6 +273,9 @@ func (v *Inventory) noGroup(name string) error {
 		if d.Unresolved || d.group == cmp.Or(name, defaultCluster) {
 			there += "; " + d.String()
 		}
+	}
+	if len(v.etcdGroups()) == 0 {
+		there += v.howToChooseGroup()
 	}
 	where := ""
 	if v.Path != "" {

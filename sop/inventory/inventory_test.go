@@ -20,6 +20,10 @@ func TestChoose(t *testing.T) {
 		{one + two + three, "", "etcd", ""},
 		{one + two, "etcd", "", "no such group: etcd; groups with members: a, b"},
 		{"c: { hosts: { 10.0.0.1: } }", "", "", "none with etcd_seq"},
+		{"db: { hosts: { 10.0.0.1: } }\ndcs: { hosts: { 10.0.0.2: } }", "", "", "CLUSTER=dcs   # 10.0.0.2\n  CLUSTER=db   # 10.0.0.1\n"},
+		{"all: { vars: { etcd_members_group: c } }\nc: { hosts: { 10.0.0.1: } }\n" + three, "", "c", ""},
+		{"all: { vars: { etcd_members_group: c } }\nc: { hosts: { 10.0.0.1: } }\n" + three, "etcd", "etcd", ""},
+		{"all: { vars: { etcd_members_group: typo } }\n" + three, "", "", "no such group: typo"},
 		{"etcd:\n  hosts:\n    - 10.0.0.1\n", "", "", "line 2"},
 	} {
 		v, err := Parse("x.yml", []byte(c.content))

@@ -134,7 +134,11 @@ func (l *linter) checkClientKeyPair(resolved map[string]values) {
 	if len(l.group.Hosts) > 0 {
 		x = resolved[l.group.Hosts[0].Name]
 	}
-	for _, pair := range [][2]string{{"etcd_client_cert", "etcd_client_key"}, {"etcd_client_key", "etcd_client_cert"}} {
+	for _, pair := range [][2]string{
+		{"etcd_client_cert", "etcd_client_key"},
+		{"etcd_client_key", "etcd_client_cert"},
+		{varname.CAKeyFrom, varname.CACertFrom},
+	} {
 		if x.text(pair[0], "") != "" && x.text(pair[1], "") == "" {
 			l.add(x.at(pair[0]), Fault, pair[0]+" is set without "+pair[1], "set both")
 		}

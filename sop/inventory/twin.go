@@ -102,6 +102,7 @@ func (x values) forTwin() map[string]any {
 			vars[k.Name] = twinPassword
 		case k.Name == varname.ClientPassword && !isEmpty(y): // Pigsty's default is an empty one
 			vars[k.Name] = twinPassword
+		case k.Name == varname.CACertFrom, k.Name == varname.CAKeyFrom: // a twin has a CA of its own
 		case k.check == aSecret, k.check == aScopeList: // a twin has no scopes of others
 		case y.unresolved == nil:
 			vars[k.Name] = withoutSecrets(x.v.plain(y.value))

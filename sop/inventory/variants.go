@@ -5,18 +5,18 @@ func (v *Inventory) Freeze() { v.isFrozen.Store(true) }
 
 // NameOf returns the name of the host, in any group, whose member would have an address. If there is none, it
 // returns the address.
-func (v *Inventory) NameOf(address string) string {
+func (v *Inventory) NameOf(address string) (name string, isListed bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if _, isListed := v.hosts[address]; isListed {
-		return address
+		return address, true
 	}
 	for _, name := range v.names {
 		if sameHost(v.hostVars(name).address(), address) {
-			return name
+			return name, true
 		}
 	}
-	return address
+	return address, false
 }
 
 // HostNames returns the names of the Hosts.

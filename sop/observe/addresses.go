@@ -3,7 +3,6 @@ package observe
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -53,14 +52,8 @@ func (s *Observer) resolveHosts(ctx context.Context, v view.View, names []string
 }
 
 // HostsFileAddresses returns the addresses other than loopback that a hosts file gives a name.
-func HostsFileAddresses(content []byte, name string) (all []string) {
-	for line := range strings.Lines(string(content)) {
-		line, _, _ = strings.Cut(line, "#")
-		if words := strings.Fields(line); len(words) > 1 && slices.Contains(words[1:], name) && !view.IsLoopback(words[0]) {
-			all = append(all, words[0])
-		}
-	}
-	return all
+func HostsFileAddresses(content []byte, name string) []string {
+	return slices.DeleteFunc(view.AddressesInHostsFile(content, name), view.IsLoopback)
 }
 
 // listenAddress picks the address that etcd listens on for a host name: the host's own address that

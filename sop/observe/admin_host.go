@@ -36,17 +36,17 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 	a.User = s.Login().User
 	a.Password = s.Login().Password
 	a.HasFormerPassword = s.Login().IsFormer
-	a.PKIDir = s.PKI
-	ca, err := s.PKI.Load()
+	a.PKIDir = s.Keys(&v.Wanted)
+	ca, err := a.PKIDir.Load()
 	switch {
 	case err == nil:
 		a.CACert, a.Signer = ca.CertPEM, ca.SigningPEM()
 		a.CA, _ = pki.Fingerprint(a.Signer)
-		if a.Rotation, err = s.PKI.Rotation(); err != nil {
+		if a.Rotation, err = a.PKIDir.Rotation(); err != nil {
 			a.RotationProblem = err.Error()
 		}
 	case errors.Is(err, pki.ErrHalfCA):
-		if a.CACert, err = s.PKI.LoadCert(); err != nil {
+		if a.CACert, err = a.PKIDir.LoadCert(); err != nil {
 			a.CAProblem = err.Error()
 			break
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -92,10 +93,10 @@ func addCertQueries(q *host.Question, name string, last view.View) {
 }
 
 func (s *Observer) readIssuedCerts(a *view.AdminView, name string) {
-	p, err := s.PKI.LoadPair(name)
+	p, err := pki.DirAt(s.PKI).LoadPair(name)
 	file, unreadable := p.CertPEM, err
 	if err != nil { // a supplied certificate may have no key here
-		file, unreadable = os.ReadFile(s.PKI.CertPath(name))
+		file, unreadable = os.ReadFile(pki.DirAt(s.PKI).CertPath(name))
 	}
 	if unreadable == nil {
 		a.CertFiles = view.MergeFacts(a.CertFiles, map[string][]byte{name: file})
@@ -116,14 +117,14 @@ func (s *Observer) readIssuedCerts(a *view.AdminView, name string) {
 	a.Issued[name] = p.CertPEM
 	sum := sha256.Sum256(p.KeyPEM)
 	a.KeySums[name] = hex.EncodeToString(sum[:])
-	if st, err := os.Stat(s.PKI.CertPath(name)); err == nil {
+	if st, err := os.Stat(pki.DirAt(s.PKI).CertPath(name)); err == nil {
 		a.IssuedAt[name] = st.ModTime()
 	}
 }
 
 // issuedCertNames returns the names of the members for which certificates were issued.
 func (s *Observer) issuedCertNames() []string {
-	paths := statedir.GlobIn(filepath.Dir(s.PKI.CertPath("")), "*.crt")
+	paths := statedir.GlobIn(filepath.Dir(pki.DirAt(s.PKI).CertPath("")), "*.crt")
 	for i, p := range paths {
 		paths[i] = strings.TrimSuffix(filepath.Base(p), ".crt")
 	}

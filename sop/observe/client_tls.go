@@ -32,7 +32,7 @@ import (
 // each source failed. A certificate that is only for servers is never presented.
 func (s *Observer) ClientTLS(g *inventory.Group, named view.ClientFiles, own bool) (*tls.Config, string, error) {
 	if files, by := s.specifiedTLSFiles(g, named); by != "" {
-		files.CA = cmp.Or(files.CA, s.PKI.CACertPath())
+		files.CA = cmp.Or(files.CA, s.Keys(g).CACertPath())
 		c, err := loadTLS(files)
 		if err != nil {
 			return nil, "", fmt.Errorf("%w %s: %w", view.ErrNamedClientCertificate, by, err)
@@ -46,19 +46,19 @@ func (s *Observer) ClientTLS(g *inventory.Group, named view.ClientFiles, own boo
 		return c, by, nil
 	}
 	var tried []error
-	ca, err := s.PKI.Load()
+	ca, err := s.Keys(g).Load()
 	if err == nil {
 		c, err := s.issueOneDayCert(ca, named.CA)
-		return c, "issued for a day by the CA in " + string(s.PKI), err
+		return c, "issued for a day by the CA in " + s.Keys(g).Root, err
 	}
 	if errors.Is(err, pki.ErrNoCA) { // the advice below replaces its own
-		err = fmt.Errorf("%w in %s", pki.ErrNoCA, filepath.Dir(s.PKI.CACertPath()))
+		err = fmt.Errorf("%w in %s", pki.ErrNoCA, filepath.Dir(s.Keys(g).CACertPath()))
 	}
 	tried = append(tried, err)
 	candidates := []view.ClientFiles{}
 	if errors.Is(err, pki.ErrHalfCA) {
 		for _, name := range s.issuedCertNames() {
-			candidates = append(candidates, view.ClientFiles{CA: s.PKI.CACertPath(), Cert: s.PKI.CertPath(name), Key: s.PKI.KeyPath(name)})
+			candidates = append(candidates, view.ClientFiles{CA: s.Keys(g).CACertPath(), Cert: s.Keys(g).CertPath(name), Key: s.Keys(g).KeyPath(name)})
 		}
 	}
 	if own {
@@ -139,21 +139,29 @@ func withoutCertificate(c *tls.Config, why error) *tls.Config {
 	}
 }
 
-const clientCertificateAdvice = "Copy files/pki from the admin host that created the cluster, or name a client certificate " +
+const clientCertificateAdvice = "Copy files/pki from the admin host that created the cluster, " +
+	"name your installer's CA with etcd_ca_cert_from and etcd_ca_key_from in the inventory, or name a client certificate " +
 	"with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."
+
+// Keys returns the admin host's certificates, with the CA that a group's variables name.
+func (s *Observer) Keys(g *inventory.Group) pki.Dir {
+	return pki.Dir{Root: s.PKI, CACert: s.besideInventory(g.CACertFrom), CAKey: s.besideInventory(g.CAKeyFrom)}
+}
+
+// besideInventory returns the path on the admin host that a variable's value stands for, or "" if it is empty.
+func (s *Observer) besideInventory(path string) string {
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(filepath.Dir(s.Inventory), path)
+}
 
 // InventoryClient returns the client TLS files that the inventory specifies, as absolute
 // paths.
 func (s *Observer) InventoryClient(g *inventory.Group) view.ClientFiles {
-	at := func(p string) string {
-		if p == "" || filepath.IsAbs(p) {
-			return p
-		}
-		return filepath.Join(filepath.Dir(s.Inventory), p)
-	}
-	f := view.ClientFiles{CA: at(g.ClientCA), Cert: at(g.ClientCert), Key: at(g.ClientKey)}
+	f := view.ClientFiles{CA: s.besideInventory(g.ClientCA), Cert: s.besideInventory(g.ClientCert), Key: s.besideInventory(g.ClientKey)}
 	if f.CA == "" && f.Cert != "" {
-		f.CA = s.PKI.CACertPath()
+		f.CA = s.Keys(g).CACertPath()
 	}
 	return f
 }

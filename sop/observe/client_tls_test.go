@@ -38,7 +38,7 @@ type elsewhere struct {
 // takeKey removes the CA's key from the admin host.
 func takeKey(g *fake.Rig) elsewhere {
 	g.T.Helper()
-	dir := pki.Dir(g.Dir + "/files/pki")
+	dir := pki.DirAt(g.Dir + "/files/pki")
 	if _, err := dir.Load(); err != nil {
 		ca, err := pki.NewCA(rand.Reader, time.Now())
 		require.NoError(g.T, err)
@@ -63,7 +63,7 @@ func takeKey(g *fake.Rig) elsewhere {
 // sign signs a certificate request, as an external CA would.
 func (e elsewhere) sign(name string, validity time.Duration, usages ...x509.ExtKeyUsage) {
 	e.g.T.Helper()
-	dir := pki.Dir(e.g.Dir + "/files/pki")
+	dir := pki.DirAt(e.g.Dir + "/files/pki")
 	text, err := os.ReadFile(dir.CSRPath(name))
 	require.NoError(e.g.T, err)
 	block, _ := pem.Decode(text)
@@ -91,7 +91,7 @@ func TestCertificatesFromElsewhere(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		e := takeKey(g)
-		dir := pki.Dir(g.Dir + "/files/pki")
+		dir := pki.DirAt(g.Dir + "/files/pki")
 
 		p, v, err := g.Operator().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
@@ -175,7 +175,7 @@ func TestCreateWithCertificatesFromElsewhere(t *testing.T) {
 func TestKeyOfAnotherCertificate(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		dir := pki.Dir(g.Dir + "/files/pki")
+		dir := pki.DirAt(g.Dir + "/files/pki")
 		ca, err := dir.Load()
 		require.NoError(g.T, err)
 		for range 2 {
@@ -197,7 +197,7 @@ func TestKeyOfAnotherCertificate(t *testing.T) {
 
 func TestClientCertificateOrder(t *testing.T) {
 	dir := t.TempDir()
-	s := (&observe.Site{Inventory: filepath.Join(dir, "pigsty.yml"), PKI: pki.Dir(filepath.Join(dir, "files/pki")), Now: time.Now, Random: rand.Reader}).Observer()
+	s := (&observe.Site{Inventory: filepath.Join(dir, "pigsty.yml"), PKI: filepath.Join(dir, "files/pki"), Now: time.Now, Random: rand.Reader}).Observer()
 	group := &inventory.Group{}
 	_, _, err := s.ClientTLS(group, view.ClientFiles{}, false)
 	require.ErrorContains(t, err, "no client certificate was found")
@@ -205,7 +205,7 @@ func TestClientCertificateOrder(t *testing.T) {
 
 	ca, err := pki.NewCA(rand.Reader, time.Now())
 	require.NoError(t, err)
-	require.NoError(t, s.PKI.Save(ca))
+	require.NoError(t, pki.DirAt(s.PKI).Save(ca))
 	subject := func(named view.ClientFiles) (string, string) {
 		t.Helper()
 		c, from, err := s.ClientTLS(group, named, false)
@@ -222,27 +222,27 @@ func TestClientCertificateOrder(t *testing.T) {
 	for _, n := range []string{"etcd-1", "ops", "env"} {
 		p, err := ca.Issue(rand.Reader, time.Now(), pki.Leaf{Name: n, Host: "10.10.10.11"})
 		require.NoError(t, err)
-		require.NoError(t, s.PKI.SavePair(n, p))
+		require.NoError(t, pki.DirAt(s.PKI).SavePair(n, p))
 	}
 	// With an external CA, a member's certificate is used.
-	keep, err := os.ReadFile(s.PKI.CAKeyPath())
+	keep, err := os.ReadFile(pki.DirAt(s.PKI).CAKeyPath())
 	require.NoError(t, err)
-	require.NoError(t, os.Remove(s.PKI.CAKeyPath()))
-	require.NoError(t, os.WriteFile(s.PKI.KeyPath("env"), []byte("damaged"), 0o600))
-	require.NoError(t, os.Rename(s.PKI.CertPath("ops"), filepath.Join(dir, "ops.crt")))
+	require.NoError(t, os.Remove(pki.DirAt(s.PKI).CAKeyPath()))
+	require.NoError(t, os.WriteFile(pki.DirAt(s.PKI).KeyPath("env"), []byte("damaged"), 0o600))
+	require.NoError(t, os.Rename(pki.DirAt(s.PKI).CertPath("ops"), filepath.Join(dir, "ops.crt")))
 	name, from = subject(view.ClientFiles{})
 	require.Equal(t, "etcd-1", name)
-	require.Equal(t, s.PKI.CertPath("etcd-1"), from)
-	require.NoError(t, os.WriteFile(s.PKI.CAKeyPath(), keep, 0o600))
+	require.Equal(t, pki.DirAt(s.PKI).CertPath("etcd-1"), from)
+	require.NoError(t, os.WriteFile(pki.DirAt(s.PKI).CAKeyPath(), keep, 0o600))
 
 	// An explicitly configured certificate takes precedence, with no fallback.
 	group.ClientCert, group.ClientKey = "ops.crt", "files/pki/etcd/ops.key"
 	name, from = subject(view.ClientFiles{})
 	require.Equal(t, "ops", name)
 	require.Equal(t, "etcd_client_cert and etcd_client_key", from)
-	name, _ = subject(view.ClientFiles{Cert: s.PKI.CertPath("etcd-1"), Key: s.PKI.KeyPath("etcd-1")})
+	name, _ = subject(view.ClientFiles{Cert: pki.DirAt(s.PKI).CertPath("etcd-1"), Key: pki.DirAt(s.PKI).KeyPath("etcd-1")})
 	require.Equal(t, "etcd-1", name)
-	_, _, err = s.ClientTLS(group, view.ClientFiles{Cert: s.PKI.CertPath("env"), Key: s.PKI.KeyPath("env")}, true)
+	_, _, err = s.ClientTLS(group, view.ClientFiles{Cert: pki.DirAt(s.PKI).CertPath("env"), Key: pki.DirAt(s.PKI).KeyPath("env")}, true)
 	require.ErrorContains(t, err, "client certificate named by ETCDCTL_CERT and ETCDCTL_KEY")
 	require.False(t, strings.Contains(err.Error(), "damaged"), "nothing of a key is told")
 	group.ClientKey = "none.key"
@@ -251,11 +251,11 @@ func TestClientCertificateOrder(t *testing.T) {
 }
 
 func TestCertificateWithoutClientUseIsNotPresented(t *testing.T) {
-	s := (&observe.Site{PKI: pki.Dir(t.TempDir()), Now: time.Now, Random: rand.Reader}).Observer()
+	s := (&observe.Site{PKI: t.TempDir(), Now: time.Now, Random: rand.Reader}).Observer()
 	ca, err := pki.NewCA(rand.Reader, time.Now())
 	require.NoError(t, err)
-	require.NoError(t, s.PKI.Save(ca))
-	require.NoError(t, os.Remove(s.PKI.CAKeyPath()))
+	require.NoError(t, pki.DirAt(s.PKI).Save(ca))
+	require.NoError(t, os.Remove(pki.DirAt(s.PKI).CAKeyPath()))
 	save := func(name string, validity time.Duration, usage x509.ExtKeyUsage) {
 		p, err := ca.Issue(rand.Reader, time.Now(), pki.Leaf{Name: name, Host: "10.10.10.11"})
 		require.NoError(t, err)
@@ -263,19 +263,19 @@ func TestCertificateWithoutClientUseIsNotPresented(t *testing.T) {
 		like.ExtKeyUsage = []x509.ExtKeyUsage{usage}
 		p.CertPEM, err = ca.Sign(rand.Reader, time.Now(), like, validity)
 		require.NoError(t, err)
-		require.NoError(t, s.PKI.SavePair(name, p))
+		require.NoError(t, pki.DirAt(s.PKI).SavePair(name, p))
 	}
 	save("a", 0, x509.ExtKeyUsageServerAuth)
 	for want, named := range map[error]view.ClientFiles{
 		view.ErrNoClientCertificate:    {},
-		view.ErrNamedClientCertificate: {Cert: s.PKI.CertPath("a"), Key: s.PKI.KeyPath("a")},
+		view.ErrNamedClientCertificate: {Cert: pki.DirAt(s.PKI).CertPath("a"), Key: pki.DirAt(s.PKI).KeyPath("a")},
 	} {
 		c, _, err := s.ClientTLS(&inventory.Group{}, named, false)
 		require.NoError(t, err, "the members may not ask for one")
 		require.Empty(t, c.Certificates)
 		_, err = c.GetClientCertificate(nil)
 		require.ErrorIs(t, err, want)
-		require.ErrorContains(t, err, s.PKI.CertPath("a")+" is not for client authentication")
+		require.ErrorContains(t, err, pki.DirAt(s.PKI).CertPath("a")+" is not for client authentication")
 	}
 	for _, better := range []struct {
 		name     string
@@ -284,7 +284,7 @@ func TestCertificateWithoutClientUseIsNotPresented(t *testing.T) {
 		save(better.name, better.validity, x509.ExtKeyUsageClientAuth)
 		_, from, err := s.ClientTLS(&inventory.Group{}, view.ClientFiles{}, false)
 		require.NoError(t, err)
-		require.Equal(t, s.PKI.CertPath(better.name), from)
+		require.Equal(t, pki.DirAt(s.PKI).CertPath(better.name), from)
 	}
 }
 
@@ -332,10 +332,10 @@ func TestUnreadableKey(t *testing.T) {
 
 func TestOwnCertificateIsValidOnAHostWhoseClockIsBehind(t *testing.T) {
 	now := time.Now()
-	s := (&observe.Site{PKI: pki.Dir(t.TempDir()), Now: func() time.Time { return now }, Random: rand.Reader}).Observer()
+	s := (&observe.Site{PKI: t.TempDir(), Now: func() time.Time { return now }, Random: rand.Reader}).Observer()
 	ca, err := pki.NewCA(rand.Reader, now.AddDate(-1, 0, 0))
 	require.NoError(t, err)
-	require.NoError(t, s.PKI.Save(ca))
+	require.NoError(t, pki.DirAt(s.PKI).Save(ca))
 	c, _, err := s.ClientTLS(&inventory.Group{}, view.ClientFiles{}, false)
 	require.NoError(t, err)
 	require.WithinDuration(t, ca.Cert.NotBefore, c.Certificates[0].Leaf.NotBefore, time.Second)

@@ -38,7 +38,8 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		if c.Kind == clients.Patroni && c.Unit != "" {
 			member.Extend(&need, fenceQuestion(h, c.Unit))
 		}
-		if slices.ContainsFunc(plan.ClientEndpoints(h, c), hasHostName) {
+		hasAllowlist := c.Kind == clients.Patroni && len(c.Patroni(h.Facts).REST.Allowlist) > 0
+		if hasAllowlist || slices.ContainsFunc(plan.ClientEndpoints(h, c), hasHostName) {
 			need.Files = append(need.Files, view.HostsFile)
 		}
 		if _, found := c.Override(h.Facts); found { // one of these sets it

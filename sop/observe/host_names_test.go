@@ -77,7 +77,7 @@ func TestHostsByName(t *testing.T) {
 			}
 			require.Equal(g.T, []string{fmt.Sprintf("https://10.10.10.%d:2380", 11+i)}, c.ListenPeer)
 			require.Equal(g.T, []string{fmt.Sprintf("https://10.10.10.%d:2379", 11+i), "https://127.0.0.1:2379"}, c.ListenClient)
-			p, err := pki.Dir(g.Dir + "/files/pki").LoadPair(fmt.Sprintf("etcd-%d", i+1))
+			p, err := pki.DirAt(g.Dir + "/files/pki").LoadPair(fmt.Sprintf("etcd-%d", i+1))
 			require.NoError(g.T, err)
 			require.True(g.T, pki.IssuedTo(p.CertPEM, n))
 		}

@@ -165,7 +165,7 @@ func (s *Observer) entryForNewMember(ctx context.Context, loaded *view.ParsedInv
 	// A certificate that an external CA has signed for this host is meant for it, so its
 	// number is reused. Otherwise each new certificate would raise the number, and require
 	// another certificate.
-	if _, err := s.PKI.Load(); errors.Is(err, pki.ErrHalfCA) {
+	if _, err := s.Keys(g).Load(); errors.Is(err, pki.ErrHalfCA) {
 		pending = true
 	}
 	for _, n := range s.issuedCertNames() {
@@ -209,7 +209,7 @@ func resolveNewMember(ctx context.Context, l *view.ParsedInventory, name string,
 // issuedSeq returns the etcd_seq in a member name, if that member's certificate was issued to
 // host.
 func (s *Observer) issuedSeq(member, cluster, host string) (int, bool) {
-	p, err := s.PKI.LoadPair(member)
+	p, err := pki.DirAt(s.PKI).LoadPair(member)
 	if err != nil {
 		return 0, false
 	}

@@ -40,7 +40,7 @@ func (s *Observer) memberTargets(v view.View, hosts []inventory.Host, last view.
 		}
 	}
 	for _, m := range last.Members {
-		for _, u := range view.ReachableClientURLs(v, m) {
+		for _, u := range slices.Concat(view.ReachableClientURLs(v, m), view.ClientURLsByAddress(last, m)) {
 			if t := (memberTarget{endpoint: u}); !slices.ContainsFunc(all, t.equal) {
 				all = append(all, t)
 			}
@@ -222,6 +222,9 @@ func (s *Observer) queryMember(ctx context.Context, t memberTarget, scope view.S
 	l.ClusterID, l.MemberID = st.Header.ClusterId, st.Header.MemberId
 	l.Leader, l.Term, l.Index, l.Applied = st.Leader, st.RaftTerm, st.RaftIndex, st.RaftAppliedIndex
 	l.Version, l.DBSize, l.DBUsed, l.Quota = st.Version, st.DbSize, st.DbSizeInUse, st.DbSizeQuota
+	if version.Etcd(l.Version).IsTooOld() { // it reports one index, which is the applied one
+		l.Applied = l.Index
+	}
 	l.Learner, l.Revision = st.IsLearner, st.Header.Revision
 	if d := st.DowngradeInfo; d != nil && d.Enabled {
 		l.Downgrading, l.DowngradeTo = true, d.TargetVersion

@@ -235,6 +235,16 @@ func askedWrongPaths(v view.View, h view.HostView) bool {
 	return found.Assumed != placementOf(in) || !covers(found.NeededPaths, installationQuestion(in))
 }
 
+// hasUnaskedAddress reports whether a member is silent at its name, and the hosts have given that name an address since.
+func hasUnaskedAddress(v view.View) bool {
+	isUnasked := func(url string) bool {
+		return !slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Endpoint == url })
+	}
+	return slices.ContainsFunc(v.Members, func(m view.Member) bool {
+		return !v.Alive(m) && slices.ContainsFunc(view.ClientURLsByAddress(v, m), isUnasked)
+	})
+}
+
 // covers reports whether a question has all the paths of another.
 func covers(asked, needed host.Question) bool {
 	return member.AsksNothing(member.Extend(&asked, needed))
@@ -260,6 +270,7 @@ func (s *Observer) reobserveIfNeeded(ctx context.Context, v view.View, scope vie
 			scope.OtherHosts = append(slices.Clip(scope.OtherHosts), h.Name)
 		}
 	}
+	again = again || hasUnaskedAddress(v)
 	scope.RepeatCount++
 	if !again || scope.RepeatCount > most || ctx.Err() != nil {
 		v = s.ProbeClients(ctx, v, scope)

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
-	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -33,8 +32,8 @@ type Site struct {
 	// it again when it changes; nil to have a zero Loader read it.
 	Loaded *inventory.Inventory
 
-	State string  // directory next to the inventory for journals, snapshots and recorded state
-	PKI   pki.Dir // files/pki
+	State string // directory next to the inventory for journals, snapshots and recorded state
+	PKI   string // files/pki
 
 	Hosts func(spec inventory.Host) (host.Host, error)
 	Dial  Dialer

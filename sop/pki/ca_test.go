@@ -144,7 +144,7 @@ func TestIssueRefuses(t *testing.T) {
 func TestOpenSSLAgrees(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NeedPrograms(t, "openssl")
-	d := Dir(t.TempDir())
+	d := DirAt(t.TempDir())
 	ca, err := NewCA(rand.Reader, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, d.Save(ca))
@@ -171,7 +171,7 @@ func TestOpenSSLAgrees(t *testing.T) {
 	for _, kind := range [][]string{
 		{"genrsa", "-out"}, {"genrsa", "-traditional", "-out"}, {"ecparam", "-genkey", "-name", "prime256v1", "-out"}, {"genpkey", "-algorithm", "ed25519", "-out"},
 	} {
-		d := Dir(t.TempDir())
+		d := DirAt(t.TempDir())
 		require.NoError(t, os.MkdirAll(filepath.Dir(d.CAKeyPath()), 0o700))
 		run(append(kind, d.CAKeyPath())...)
 		run("req", "-x509", "-new", "-key", d.CAKeyPath(), "-days", "3650", "-subj", "/O=pigsty/OU=ca/CN=pigsty-ca", "-out", d.CACertPath(),

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/x509"
 	"errors"
@@ -17,7 +18,30 @@ import (
 )
 
 // Dir is the directory of the CA and the certificates: files/pki next to the inventory.
-type Dir string
+type Dir struct {
+	Root string
+	// CACert and CAKey are the files of a CA that another tool keeps elsewhere. They are only read.
+	CACert, CAKey string
+}
+
+// DirAt returns a directory that has its CA in the subdirectory ca.
+func DirAt(root string) Dir { return Dir{Root: root} }
+
+func (d Dir) String() string { return d.Root }
+
+// HasCAElsewhere reports whether the CA belongs to another tool.
+func (d Dir) HasCAElsewhere() bool { return d.CACert != "" }
+
+// checkNamedFiles returns an error if a file of a CA that is kept elsewhere is missing. That must not pass for a
+// site without a CA, which gets a new one.
+func (d Dir) checkNamedFiles() error {
+	for _, path := range []string{d.CACert, d.CAKey} {
+		if _, err := os.Stat(path); path != "" && err != nil {
+			return fmt.Errorf("read the CA that the inventory names: %w", err)
+		}
+	}
+	return nil
+}
 
 var (
 	// ErrNoCA means that the directory contains no CA.
@@ -31,23 +55,26 @@ var (
 )
 
 // CAKeyPath returns the path of the CA's private key.
-func (d Dir) CAKeyPath() string { return filepath.Join(string(d), "ca", "ca.key") }
+func (d Dir) CAKeyPath() string { return cmp.Or(d.CAKey, filepath.Join(d.Root, "ca", "ca.key")) }
 
 // CACertPath returns the path of the CA's certificate.
-func (d Dir) CACertPath() string { return filepath.Join(string(d), "ca", "ca.crt") }
+func (d Dir) CACertPath() string { return cmp.Or(d.CACert, filepath.Join(d.Root, "ca", "ca.crt")) }
 
 // KeyPath returns the path of a member's private key.
-func (d Dir) KeyPath(name string) string { return filepath.Join(string(d), "etcd", name+".key") }
+func (d Dir) KeyPath(name string) string { return filepath.Join(d.Root, "etcd", name+".key") }
 
 // CertPath returns the path of a member's certificate.
-func (d Dir) CertPath(name string) string { return filepath.Join(string(d), "etcd", name+".crt") }
+func (d Dir) CertPath(name string) string { return filepath.Join(d.Root, "etcd", name+".crt") }
 
 // CSRPath returns the path of a member's certificate signing request.
-func (d Dir) CSRPath(name string) string { return filepath.Join(string(d), "csr", name+".csr") }
+func (d Dir) CSRPath(name string) string { return filepath.Join(d.Root, "csr", name+".csr") }
 
 // Load reads the CA. It returns ErrNoCA if both files are missing, and ErrHalfCA if one is.
 // Neither error justifies creating a new CA for a running cluster.
 func (d Dir) Load() (*CA, error) {
+	if err := d.checkNamedFiles(); err != nil {
+		return nil, err
+	}
 	keyPEM, noKey, err := readFile(d.CAKeyPath())
 	if err != nil {
 		return nil, fmt.Errorf("read the CA's key: %w", err)
@@ -102,10 +129,10 @@ func (d Dir) RequestLike(random io.Reader, name string, like *x509.Certificate) 
 
 // MakeMemberDirs creates the directories for the members' keys, certificates and signing requests.
 func (d Dir) MakeMemberDirs() error {
-	if err := secretdir.Make(filepath.Join(string(d), "etcd"), 0o755); err != nil {
+	if err := secretdir.Make(filepath.Join(d.Root, "etcd"), 0o755); err != nil {
 		return err
 	}
-	return os.MkdirAll(filepath.Join(string(d), "csr"), 0o755)
+	return os.MkdirAll(filepath.Join(d.Root, "csr"), 0o755)
 }
 
 // makeCADir returns a new directory in parent, which is to be renamed once it has the files of a CA.
@@ -176,7 +203,7 @@ func (d Dir) Save(ca *CA) error {
 }
 
 func (d Dir) save(ca *CA) error {
-	if err := os.MkdirAll(string(d), 0o755); err != nil {
+	if err := os.MkdirAll(d.Root, 0o755); err != nil {
 		return err
 	}
 	home := filepath.Dir(d.CAKeyPath())
@@ -190,7 +217,7 @@ func (d Dir) save(ca *CA) error {
 	// Both files are created in a temporary directory, which is then renamed to ca. A rename
 	// can replace only an empty directory, so only one of two concurrent calls succeeds, and a
 	// crash leaves no partial CA.
-	made, err := makeCADir(string(d))
+	made, err := makeCADir(d.Root)
 	if err != nil {
 		return err
 	}
@@ -206,7 +233,7 @@ func (d Dir) save(ca *CA) error {
 	}
 	err = os.Rename(made, home)
 	if err == nil {
-		return atomicfile.SyncDir(string(d))
+		return atomicfile.SyncDir(d.Root)
 	}
 	entries, readErr := os.ReadDir(home)
 	if readErr != nil {

@@ -31,7 +31,7 @@ func names(t *testing.T, dir string) []string {
 }
 
 func TestSaveAndLoad(t *testing.T) {
-	d := Dir(filepath.Join(t.TempDir(), "files", "pki"))
+	d := DirAt(filepath.Join(t.TempDir(), "files", "pki"))
 	_, err := d.Load()
 	require.ErrorIs(t, err, ErrNoCA)
 	ca := newCA(t)
@@ -39,7 +39,7 @@ func TestSaveAndLoad(t *testing.T) {
 	require.Equal(t, fs.FileMode(0o700), mode(t, filepath.Dir(d.CAKeyPath())))
 	require.Equal(t, fs.FileMode(0o600), mode(t, d.CAKeyPath()))
 	require.Equal(t, fs.FileMode(0o644), mode(t, d.CACertPath()))
-	require.Equal(t, []string{"ca"}, names(t, string(d)), "nothing is left over")
+	require.Equal(t, []string{"ca"}, names(t, d.Root), "nothing is left over")
 	got, err := d.Load()
 	require.NoError(t, err)
 	require.Equal(t, ca.CertPEM, got.CertPEM)
@@ -54,7 +54,7 @@ func TestSaveAndLoad(t *testing.T) {
 }
 
 func TestSaveBesideOtherFiles(t *testing.T) {
-	d := Dir(t.TempDir())
+	d := DirAt(t.TempDir())
 	require.NoError(t, os.MkdirAll(filepath.Dir(d.CAKeyPath()), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(d.CAKeyPath()), ".gitkeep"), nil, 0o600))
 	require.NoError(t, d.Save(newCA(t)))
@@ -70,8 +70,8 @@ func TestSaveBesideOtherFiles(t *testing.T) {
 	_, err = d.Load()
 	require.NoError(t, err)
 
-	linked := Dir(t.TempDir())
-	require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(string(linked), "ca")))
+	linked := DirAt(t.TempDir())
+	require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(linked.Root, "ca")))
 	require.NoError(t, linked.Save(newCA(t)))
 	_, err = linked.Load()
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ func TestSaveBesideOtherFiles(t *testing.T) {
 
 func TestOfTwoThatSaveOneWins(t *testing.T) {
 	for range 20 {
-		d := Dir(t.TempDir())
+		d := DirAt(t.TempDir())
 		cas := []*CA{newCA(t), newCA(t)}
 		errs := make([]error, len(cas))
 		var both sync.WaitGroup
@@ -101,7 +101,7 @@ func TestOfTwoThatSaveOneWins(t *testing.T) {
 
 func TestLoadHalfACA(t *testing.T) {
 	for _, missing := range []func(Dir) string{Dir.CAKeyPath, Dir.CACertPath} {
-		d := Dir(t.TempDir())
+		d := DirAt(t.TempDir())
 		require.NoError(t, d.Save(newCA(t)))
 		require.NoError(t, os.Remove(missing(d)))
 		_, err := d.Load()
@@ -113,7 +113,7 @@ func TestLoadHalfACA(t *testing.T) {
 }
 
 func TestLoadUnreadable(t *testing.T) {
-	d := Dir(t.TempDir())
+	d := DirAt(t.TempDir())
 	require.NoError(t, d.Save(newCA(t)))
 	require.NoError(t, os.Remove(d.CAKeyPath()))
 	require.NoError(t, os.Mkdir(d.CAKeyPath(), 0o700))
@@ -124,7 +124,7 @@ func TestLoadUnreadable(t *testing.T) {
 	if os.Geteuid() == 0 {
 		t.Skip("root can read everything; run as an ordinary user for the rest")
 	}
-	d = Dir(t.TempDir())
+	d = DirAt(t.TempDir())
 	require.NoError(t, d.Save(newCA(t)))
 	require.NoError(t, os.Chmod(d.CAKeyPath(), 0))
 	_, err = d.Load()
@@ -140,7 +140,7 @@ func TestLoadUnreadable(t *testing.T) {
 }
 
 func TestPairs(t *testing.T) {
-	d, ca := Dir(t.TempDir()), newCA(t)
+	d, ca := DirAt(t.TempDir()), newCA(t)
 	_, err := d.LoadPair("etcd-1")
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	pair := issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.10"})
@@ -150,8 +150,8 @@ func TestPairs(t *testing.T) {
 	require.True(t, string(pair.CertPEM) == string(got.CertPEM) && string(pair.KeyPEM) == string(got.KeyPEM) && string(pair.CSRPEM) == string(got.CSRPEM))
 	require.Equal(t, fs.FileMode(0o600), mode(t, d.KeyPath("etcd-1")))
 	require.Equal(t, fs.FileMode(0o644), mode(t, d.CertPath("etcd-1")))
-	require.Equal(t, []string{".gitignore", "etcd-1.crt", "etcd-1.key"}, names(t, filepath.Join(string(d), "etcd")))
-	require.Equal(t, []string{"etcd-1.csr"}, names(t, filepath.Join(string(d), "csr")))
+	require.Equal(t, []string{".gitignore", "etcd-1.crt", "etcd-1.key"}, names(t, filepath.Join(d.Root, "etcd")))
+	require.Equal(t, []string{"etcd-1.csr"}, names(t, filepath.Join(d.Root, "csr")))
 
 	// A new pair for the same host replaces the old one. A pair for another host is rejected.
 	renewed := issue(t, ca, Leaf{Name: "etcd-1", Host: "10.10.10.10"})
@@ -174,7 +174,7 @@ func TestPairs(t *testing.T) {
 }
 
 func TestPairsFollowLinks(t *testing.T) {
-	d, ca := Dir(t.TempDir()), newCA(t)
+	d, ca := DirAt(t.TempDir()), newCA(t)
 	elsewhere := filepath.Join(t.TempDir(), "k")
 	require.NoError(t, os.WriteFile(elsewhere, nil, 0o600))
 	require.NoError(t, os.MkdirAll(filepath.Dir(d.KeyPath("m")), 0o755))
@@ -187,7 +187,7 @@ func TestPairsFollowLinks(t *testing.T) {
 }
 
 func TestPairsRefuse(t *testing.T) {
-	d, ca := Dir(t.TempDir()), newCA(t)
+	d, ca := DirAt(t.TempDir()), newCA(t)
 	a, b := issue(t, ca, Leaf{Name: "a", Host: "10.0.0.1"}), issue(t, ca, Leaf{Name: "b", Host: "10.0.0.2"})
 	require.ErrorIs(t, d.SavePair("a", Pair{CertPEM: a.CertPEM, KeyPEM: b.KeyPEM}), ErrKeyMismatch)
 	require.Error(t, d.SavePair("a", Pair{CertPEM: a.CertPEM}))
@@ -197,7 +197,20 @@ func TestPairsRefuse(t *testing.T) {
 		_, err := d.LoadPair(name)
 		require.ErrorContains(t, err, "is not valid in a certificate", "%q", name)
 	}
-	require.Empty(t, names(t, string(d)), "a refusal writes nothing")
+	require.Empty(t, names(t, d.Root), "a refusal writes nothing")
 	_, err := NewCA(rand.Reader, start())
 	require.NoError(t, err)
+}
+
+func TestACAThatAnotherToolKeeps(t *testing.T) {
+	theirs := DirAt(t.TempDir())
+	require.NoError(t, theirs.Save(newCA(t)))
+	d := Dir{Root: t.TempDir(), CACert: theirs.CACertPath(), CAKey: theirs.CAKeyPath()}
+	_, err := d.Load()
+	require.NoError(t, err)
+
+	require.NoError(t, os.RemoveAll(theirs.Root))
+	_, err = d.Load()
+	require.ErrorContains(t, err, theirs.CACertPath())
+	require.NotErrorIs(t, err, ErrNoCA, "createCluster would make a new one")
 }

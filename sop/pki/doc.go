@@ -8,9 +8,9 @@
 // A member uses one certificate as a server for clients and peers, and as a client
 // of its peers. Its host has a copy of the pair.
 //
-//	ca, err := pki.Dir(dir).Load()
+//	ca, err := pki.DirAt(dir).Load()
 //	pair, err := ca.Issue(rand.Reader, now, pki.Leaf{Name: "etcd-1", Host: "10.10.10.10"})
-//	err = pki.Dir(dir).SavePair("etcd-1", pair)
+//	err = pki.DirAt(dir).SavePair("etcd-1", pair)
 //
 // Creating a second CA because the first is missing would lock the members out of
 // each other. So NewCA is only for empty hosts, and Save never overwrites a CA.

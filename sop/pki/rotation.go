@@ -34,8 +34,8 @@ type Rotation struct {
 	Old  []byte // certificate of the old CA; nil if there is none
 }
 
-func (d Dir) nextDir() string { return filepath.Join(filepath.Dir(d.CAKeyPath()), "next") }
-func (d Dir) oldDir() string  { return filepath.Join(filepath.Dir(d.CAKeyPath()), "old") }
+func (d Dir) nextDir() string { return filepath.Join(d.Root, "ca", "next") }
+func (d Dir) oldDir() string  { return filepath.Join(d.Root, "ca", "old") }
 
 // Rotation reads the state of the CA rotation. An incomplete or invalid CA is an error. The
 // new CA may have been provided by the user.

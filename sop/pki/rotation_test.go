@@ -20,7 +20,7 @@ import (
 // yet.
 func rotating(t testing.TB) (Dir, *CA, *CA) {
 	t.Helper()
-	d := Dir(t.TempDir())
+	d := DirAt(t.TempDir())
 	now, next := newCA(t), func() *CA {
 		ca, err := NewCANamed(rand.Reader, start(), "pigsty-ca-20260102")
 		require.NoError(t, err)
@@ -76,9 +76,9 @@ func TestRotation(t *testing.T) {
 	r, err = d.Rotation()
 	require.NoError(t, err)
 	require.Equal(t, Rotation{}, r)
-	left, err := filepath.Glob(filepath.Join(string(d), "ca", ".*"))
+	left, err := filepath.Glob(filepath.Join(d.Root, "ca", ".*"))
 	require.NoError(t, err)
-	require.Equal(t, []string{filepath.Join(string(d), "ca", ".gitignore")}, left)
+	require.Equal(t, []string{filepath.Join(d.Root, "ca", ".gitignore")}, left)
 }
 
 // A rotation can be rolled back before the new CA signs, which restores the original ca.crt.

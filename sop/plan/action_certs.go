@@ -122,7 +122,10 @@ func (a IssueCert) String() string { return "issue the certificate of " + a.Host
 // -days, openssl issues a certificate for 30 days.
 func signCommand(v view.View, request, member string) string {
 	days := cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / (24 * time.Hour)
-	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in %s -out files/pki/etcd/%s.crt", max(days, 1), request, member)
+	keys := v.Admin.PKIDir
+	keys.Root = "files/pki"
+	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA %s -CAkey %s -in %s -out files/pki/etcd/%s.crt",
+		max(days, 1), keys.CACertPath(), keys.CAKeyPath(), request, member)
 }
 
 // TLSFileOf returns the path of the TLS file that an action writes, or "".

@@ -120,7 +120,7 @@ func ConsentFor(v view.View, verb, command string) *Consent {
 		hv, _ := v.Host(h.Name)
 		hidden = hidden || view.CheckReadableOn(v, h.Name, view.DataDirs(h)...) != nil
 		if LacksData(v, h.Name) {
-			lacking = append(lacking, fmt.Sprintf("NO DATA: a member has run on %s, but %s contains none of its data; check that the disk is mounted", h.Name, strings.Join(view.DataDirs(h), ", ")))
+			lacking = append(lacking, fmt.Sprintf("NO DATA: %s is set up for a member, but %s contains no data; if that member has ever served, check that the disk is mounted", h.Name, strings.Join(view.DataDirs(h), ", ")))
 		}
 		var used int64
 		for _, path := range view.DataDirs(h) {

@@ -110,7 +110,7 @@ func TestCreateWhereTheDisksAreNotMounted(t *testing.T) {
 		_, err := op.Do(g.Create())
 		require.NoError(t, err, op.Transcript())
 		require.Len(t, op.Consent, 1)
-		require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), "NO DATA: a member has run on "+fake.Hosts[0])
+		require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), "NO DATA: "+fake.Hosts[0]+" is set up for a member")
 	})
 }
 

@@ -316,7 +316,7 @@ func TestRaisedAlarms(t *testing.T) {
 // days.
 func endingCA(g *fake.Rig) {
 	g.T.Helper()
-	dir := pki.Dir(filepath.Join(g.Dir, "files/pki"))
+	dir := pki.DirAt(filepath.Join(g.Dir, "files/pki"))
 	ca, err := dir.Load()
 	require.NoError(g.T, err)
 	text, err := os.ReadFile(dir.CAKeyPath())

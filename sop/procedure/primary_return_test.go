@@ -81,7 +81,7 @@ func (s site) admin() *fake.Operator {
 }
 
 func expireCerts(s site) {
-	ca, err := s.Operator().Site.PKI.Load()
+	ca, err := pki.DirAt(s.Operator().Site.PKI).Load()
 	require.NoError(s.T, err)
 	for n, h := range fake.Hosts[:3] {
 		pair, err := ca.Issue(rand.Reader, time.Now(), pki.Leaf{Name: fmt.Sprint("etcd-", n+1), Host: h, Validity: time.Second})

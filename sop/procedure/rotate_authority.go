@@ -82,6 +82,14 @@ func (p RotateAuthority) awaitsEarlierRun(v view.View) error {
 
 // Plan implements Procedure.
 func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
+	if keys := v.Admin.PKIDir; keys.HasCAElsewhere() {
+		return plan.Plan{}, &plan.Refusal{
+			Safeguard: safeguard.CARotation,
+			Found:     "the inventory names the CA " + keys.CACert + ", and etcdrill does not change another tool's CA",
+			Hint: advice.Say("copy it to " + keys.Root + "/ca/ca.crt and its key to ca.key beside that, and remove " +
+				varname.CACertFrom + " and " + varname.CAKeyFrom + ". Give the new CA to that tool afterwards"),
+		}
+	}
 	if p.Phase == plan.RenewCAPhase {
 		return planCARenewal(v, p.Stamp)
 	}
@@ -163,7 +171,7 @@ func howToContinueOrReverse(a view.AdminView) advice.Text {
 	if isSwitching := a.Rotation.Next != nil; isSwitching {
 		return advice.Say("to continue: %s, then -ca=retire", sign)
 	}
-	dir := string(a.PKIDir) + "/ca/"
+	dir := a.PKIDir.Root + "/ca/"
 	return advice.Say("to return to the old CA, first make it the next one: %s; to continue in either case: %s, then -ca=retire",
 		advice.RunLocal("mv", dir+"old", dir+"next"), sign)
 }

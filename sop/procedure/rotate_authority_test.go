@@ -35,7 +35,7 @@ func TestRotateCA(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithCerts(3)
-		keys := pki.Dir(filepath.Join(g.Dir, "files/pki"))
+		keys := pki.DirAt(filepath.Join(g.Dir, "files/pki"))
 		was, err := keys.Load()
 		require.NoError(g.T, err)
 		bearers := g.Bearers()
@@ -116,7 +116,7 @@ func TestRotateCAToAGivenOne(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		keys := pki.Dir(filepath.Join(g.Dir, "files/pki"))
+		keys := pki.DirAt(filepath.Join(g.Dir, "files/pki"))
 		next := fake.NewCA(g, "our-own-ca")
 		require.NoError(g.T, keys.SaveNext(next))
 		g.Trusting()
@@ -211,12 +211,12 @@ func TestRotateCARefusals(t *testing.T) {
 		{"retire before sign", "ca-rotation", view.Retire, trusted, nil},
 		{"abandon after sign", "ca-rotation", view.Abandon, signed, nil},
 		{"a next CA without its key", "ca-rotation", view.Trust, plain, func(g *fake.Rig) {
-			require.NoError(g.T, pki.Dir(filepath.Join(g.Dir, "files/pki")).SaveNext(fake.NewCA(g, "half")))
+			require.NoError(g.T, pki.DirAt(filepath.Join(g.Dir, "files/pki")).SaveNext(fake.NewCA(g, "half")))
 			require.NoError(g.T, os.Remove(filepath.Join(g.Dir, "files/pki/ca/next/ca.key")))
 		}},
 		{"a next CA that is below another", "ca-rotation", view.Trust, plain, caBelow},
 		{"a third CA", "ca-rotation", view.Trust, signed, func(g *fake.Rig) {
-			require.NoError(g.T, pki.Dir(filepath.Join(g.Dir, "files/pki")).SaveNext(fake.NewCA(g, "third")))
+			require.NoError(g.T, pki.DirAt(filepath.Join(g.Dir, "files/pki")).SaveNext(fake.NewCA(g, "third")))
 		}},
 		{"somebody else signs", "ca-key", view.Trust, plain, func(g *fake.Rig) { require.NoError(g.T, os.Remove(filepath.Join(g.Dir, "files/pki/ca/ca.key"))) }},
 		{"a voter is dead", "voters-answer", view.Trust, plain, func(g *fake.Rig) { g.World.Machines[fake.Hosts[2]].Kill(); time.Sleep(6 * time.Second) }},
@@ -339,7 +339,7 @@ func TestRotateCAWithOwnFiles(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		was, err := pki.Dir(filepath.Join(g.Dir, "files/pki")).Load()
+		was, err := pki.DirAt(filepath.Join(g.Dir, "files/pki")).Load()
 		require.NoError(g.T, err)
 		own := view.ClientFiles{CA: filepath.Join(g.Dir, "own-ca.crt"), Cert: filepath.Join(g.Dir, "own.crt")}
 		require.NoError(g.T, os.WriteFile(own.CA, was.CertPEM, 0o600))

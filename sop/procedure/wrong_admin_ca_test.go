@@ -31,7 +31,7 @@ func TestNoMemberIsRestartedForAFaultOfTheAdminHost(t *testing.T) {
 					require.NoError(g.T, err)
 					return content
 				}
-				other := pki.Dir(filepath.Join(g.Dir, "other"))
+				other := pki.DirAt(filepath.Join(g.Dir, "other"))
 				require.NoError(g.T, other.Save(fake.NewCA(g, "staging")))
 				bundle := read(other.CACertPath())
 				if keepsOwnCA {

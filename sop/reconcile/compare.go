@@ -24,6 +24,7 @@ const (
 	Certificates   Kind = "certificates"
 	Authentication Kind = "authentication"
 	Endpoints      Kind = "endpoints"
+	Drifted        Kind = "drift" // it has no command; see Drift
 )
 
 // A Difference is one way in which the cluster is not as the inventory says.

@@ -9,13 +9,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// endpointChange has what reloadConfig would do.
+// endpointChange has what reloadConfig would do for the clients. A member's own list is no difference, unless a run
+// still owes its update: etcd reads it only at its first start, and installers leave it as it was then.
 func endpointChange(v view.View) Change {
 	pl, err := procedure.ReloadConfig{}.Plan(v)
 	if err != nil { // there is a cluster, and no option that could be wrong
 		return Change{}
 	}
-	pending := pl.PendingSteps(v)
+	pending := slices.DeleteFunc(pl.PendingSteps(v), func(s plan.Step) bool {
+		isForMember := s.ID == plan.StepRefreshConfig || s.ID == plan.StepDaemonReload
+		return isForMember && !slices.Contains(v.Admin.PendingUpdates, s.Host)
+	})
 	isEdit := func(s plan.Step) bool { return plan.KindOf(s.Act) == plan.KindOf(plan.Refresh{}) }
 	hasEdits := slices.ContainsFunc(pending, isEdit)
 	var found tally

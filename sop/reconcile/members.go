@@ -20,7 +20,7 @@ func LeavingHosts(v view.View) (hosts []string) {
 			continue
 		}
 		if loaded := v.Inventory.LoadedInventory; loaded != nil && loaded.Inventory != nil {
-			name = loaded.Inventory.NameOf(name)
+			name, _ = loaded.Inventory.NameOf(name)
 		}
 		hosts = textfmt.AppendNew(hosts, name)
 	}
@@ -57,7 +57,7 @@ func memberChange(v view.View, c Comparison) Change {
 	var differences []Difference
 	for _, name := range c.Leaving {
 		text := name + " leaves"
-		if m, _ := v.At(name); !v.Alive(m) {
+		if slices.Contains(deadHosts(v, c), name) {
 			text = name + " is down, and leaves"
 		}
 		differences = append(differences, Difference{Text: text, Goal: "remove " + name})

@@ -10,6 +10,8 @@ type Procedure interface {
 	plan.Procedure
 	// Forecasts returns what the last dry run or run has found before its first change, also if it was refused.
 	Forecasts() []Forecast
+	// Drifts returns what it has found besides, and leaves as it is.
+	Drifts() []Drift
 }
 
 // A Forecast is a change with the dry run of its command.

@@ -18,7 +18,7 @@ func Safeguards(v view.View, c Comparison) []plan.Safeguard {
 	if c.Has(Cluster) {
 		return slices.Concat([]plan.Safeguard{guard.InventoryValid(), passwordsAreKnown(), noDatabaseExists()}, step.EndpointHostsReachable(v))
 	}
-	needs := slices.Concat([]plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid()}, Protections(), clusterIsSound(v, c))
+	needs := slices.Concat([]plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), guard.GroupHasOneCluster()}, Protections(), clusterIsSound(v, c))
 	needs = append(needs, namesMatch())
 	if len(c.Changes) == 0 {
 		return slices.Concat(needs, step.EndpointHostsReachable(v), unwritableLists(v))
@@ -90,7 +90,7 @@ func (c Change) restartsMembers() bool { return c.Kind == Settings || c.Kind == 
 // deadHosts returns the hosts that leave, and whose members do not answer.
 func deadHosts(v view.View, c Comparison) []string {
 	return slices.DeleteFunc(slices.Clone(c.Leaving), func(name string) bool {
-		m, _ := v.At(name)
+		m, _ := view.MemberOnHost(v, name)
 		return v.Alive(m)
 	})
 }

@@ -80,7 +80,7 @@ func (c Comparison) IsResolvedEarlier(kind Kind, r *plan.Refusal) bool {
 // published, and this admin host's own credentials.
 func InventoryDigest(v view.View) string {
 	g := v.Inventory.LoadedInventory.Group
-	private := []string{varname.RootPassword, "etcd_client_cert", "etcd_client_key", "etcd_client_ca"}
+	private := []string{varname.RootPassword, "etcd_client_cert", "etcd_client_key", "etcd_client_ca", varname.CACertFrom, varname.CAKeyFrom}
 	lines := g.Clients()
 	for _, h := range g.Hosts {
 		lines = append(lines, h.Name+" "+g.PeerURL(h))

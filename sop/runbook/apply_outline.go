@@ -75,6 +75,9 @@ func (a *application) checkForecast(change reconcile.Change, s *Step) error {
 
 // Outline implements engine.Sequence. It has one step for each command, whose digest covers that command's plan.
 func (a *application) Outline(rechecked plan.Plan, v view.View) plan.Plan {
+	for _, d := range a.Drifts() {
+		plan.Warn(&rechecked, v, advice.NewNote("the members differ from each other, and stay so: "+d.Text+"; "+d.Advice()))
+	}
 	if a.list == nil || len(a.review.Changes) == 0 {
 		return a.execution.Outline(rechecked, v)
 	}
@@ -107,6 +110,9 @@ func linesOf(changes []reconcile.Change) (lines []string) {
 	}
 	return lines
 }
+
+// Drifts implements reconcile.Procedure.
+func (a *application) Drifts() []reconcile.Drift { return reconcile.Drifts(a.basis) }
 
 // Forecasts implements reconcile.Procedure.
 func (a *application) Forecasts() (all []reconcile.Forecast) {

@@ -27,9 +27,10 @@ type database struct {
 	// unread are the hosts that the inventory has for the cluster, and that could not be inspected.
 	unread []string
 	// fenced are the hosts of the instances that a repair keeps from being promoted.
-	fenced       []string
-	usesThisEtcd bool
-	startCluster string // the command that lifts a fence
+	fenced        []string
+	usesThisEtcd  bool
+	deniesOwnHost bool
+	startCluster  string // the command that lifts a fence
 }
 
 // clustersOn returns a database for each PostgreSQL instance on a host.
@@ -40,6 +41,7 @@ func clustersOn(v view.View, name string) (all []database) {
 			otherHistories: map[string]string{},
 			own:            health.InstanceStateOn(v, own, config),
 			usesThisEtcd:   plan.InstanceMayUseCluster(v, own, config),
+			deniesOwnHost:  view.DeniesOwnHost(v, own, config),
 			startCluster:   plan.CommandLine(v, advice.Run(advice.TargetStartCluster)),
 		}
 		for _, h := range v.Hosts {
@@ -119,6 +121,8 @@ func (d database) obstacle(request dcs.Failover) error {
 		why = "each replica that may be promoted has other rows than the primary; status says how to replace their data"
 	case d.own.Config.REST.HasWrongLogin:
 		why = "ctl.authentication in " + d.own.Config.Path + " is not the login of its REST API; correct that first"
+	case d.deniesOwnHost:
+		why = "restapi.allowlist in " + d.own.Config.Path + " lacks that host, from which the request is sent; add it, and reload Patroni"
 	default:
 		return nil
 	}

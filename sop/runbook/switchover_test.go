@@ -104,6 +104,10 @@ func TestSwitchOverIsRefusedBeforeTheFirstChange(t *testing.T) {
 			s.put("/pg/pg1/config", `{"pause":true}`, 0)
 			s.patroni(a).Patroni.Paused = true
 		}, "its cluster is paused"},
+		"the allowlist has only names of other hosts": {[]string{a, b}, func(s *site) {
+			s.patroni(a).Lay(view.HostsFile, "root", "root", 0o644, b+" other\n")
+			s.patroni(a).Replace(config.PatroniPath, "restapi:\n", "restapi:\n  allowlist: [other, 192.0.2.0/24]\n")
+		}, "restapi.allowlist"},
 		"a switchover is scheduled": {[]string{a, b}, func(s *site) {
 			s.put("/pg/pg1/failover", `{"leader":"pg1-1","scheduled_at":"2099-01-01T00:00:00+00:00"}`, 0)
 		}, "scheduled for 2099"},

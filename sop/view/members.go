@@ -52,8 +52,8 @@ func MemberByPeerURL(members []Member, peerURL string) (Member, bool) {
 }
 
 // HostOf returns the name of a member's host: the name in the inventory if the peer URL
-// matches one of its hosts, or else the host part of the URL. A URL on loopback names no host, so such a
-// member is on the host where it answers.
+// matches one of its hosts or resolves to one, or else the host part of the URL. A URL on loopback names no host,
+// so such a member is on the host where it answers.
 func (v View) HostOf(m Member) string {
 	for _, hosts := range [][]inventory.Host{v.Wanted.Hosts, v.Newcomers} {
 		for i := range hosts {
@@ -72,7 +72,22 @@ func (v View) HostOf(m Member) string {
 			}
 		}
 	}
-	return HostOfURL(m.PeerURLs[0])
+	return v.listedNameOf(HostOfURL(m.PeerURLs[0]))
+}
+
+// listedNameOf returns the name under which another group lists the host that a host name resolves to.
+// Otherwise it returns that host name.
+func (v View) listedNameOf(hostName string) string {
+	addresses := v.ResolvedAddresses[hostName]
+	if len(addresses) == 0 || v.Inventory.LoadedInventory == nil || v.Inventory.LoadedInventory.Inventory == nil {
+		return hostName
+	}
+	for _, address := range slices.Concat([]string{hostName}, addresses) {
+		if name, isListed := v.Inventory.LoadedInventory.Inventory.NameOf(address); isListed && !isInInventory(v, name) {
+			return name
+		}
+	}
+	return hostName
 }
 
 // answersOf returns the answers that come from a member. Separate clusters can have the same IDs, so

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -51,7 +52,7 @@ type OldMemberSearch struct {
 
 // MayHaveOldMember reports whether a host is neither in the group nor in the member list.
 func (v View) MayHaveOldMember(name string) bool {
-	_, isListed := v.At(name)
+	_, isListed := MemberOnHost(v, name)
 	return !isListed && !isInInventory(v, name)
 }
 
@@ -72,18 +73,22 @@ func OldMemberOn(v View, name string) (OldMember, bool) {
 // Another cluster's member is no old one unless the host was given up, or its configuration names one of our members.
 func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldMember, bool) {
 	m := OldMember{Host: name, Cluster: answer.ClusterID, Runs: answer.Answers()}
-	serves, namesOurPeer := answer.Answers() && answer.Leader != 0, false
+	serves, namesOurPeer, id := answer.Answers() && answer.Leader != 0, false, answer.MemberID
 	if found != nil {
 		unit := found.Facts.Units[found.Unit]
-		m.Unit, m.DataDir, m.Cluster, m.Runs = found.Unit, found.DataDir, clusterOfData(found), unit.Runs()
+		m.Unit, m.DataDir, m.Cluster, m.Runs = found.Unit, found.DataDir, ownerOfData(found).Cluster, unit.Runs()
 		if m.Cluster == 0 && m.Runs {
 			m.Cluster = answer.ClusterID
 		}
 		serves, namesOurPeer = isReady(unit), found.NamesAnyPeer(v.WantedPeerURLs())
+		id = cmp.Or(ownerOfData(found).Member, id)
 	}
 	record, wasLost := LostHostNamed(v, name)
 	if !v.MayHaveOldMember(name) || (!wasLost && !namesOurPeer) {
 		return OldMember{}, false
+	}
+	if listed, isListed := v.ByID(id); isListed && m.Cluster == v.ClusterID() && !isInInventory(v, v.HostOf(listed)) {
+		return OldMember{}, false // a member of this cluster, under a name that nobody could resolve
 	}
 	wasReplaced := v.Admin.Restoring != nil && slices.Contains(v.Admin.Restoring.Former, m.Cluster)
 	switch m.Cluster {
@@ -106,16 +111,16 @@ func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldM
 func IsUnidentified(found *Discovery) bool {
 	unit := found.Facts.Units[found.Unit]
 	isInUse := unit.Runs() || unit.Enabled == "enabled"
-	return isInUse && clusterOfData(found) == 0
+	return isInUse && ownerOfData(found).Cluster == 0
 }
 
-// clusterOfData returns zero if there is no data, or if it cannot be read.
-func clusterOfData(found *Discovery) uint64 {
+// ownerOfData returns zero if there is no data, or if it cannot be read.
+func ownerOfData(found *Discovery) Identity {
 	owner, err := Identify(WALHead(found.Facts, inventory.Host{DataDir: found.DataDir, WALDir: found.WALDir}))
 	if err != nil {
-		return 0
+		return Identity{}
 	}
-	return owner.Cluster
+	return owner
 }
 
 // JoinOldMembers lists the hosts of some old members.

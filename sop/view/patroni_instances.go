@@ -23,6 +23,14 @@ func (h HostView) PatroniInstances() []clients.PatroniInstance {
 // ManagedPatroni returns the configuration of PatroniClient.
 func (h HostView) ManagedPatroni() clients.PatroniInstance { return h.PatroniClient().Patroni(h.Facts) }
 
+// DeniesOwnHost reports whether an instance's restapi.allowlist is known to lack the host from which etcdrill
+// sends its requests, which is the instance's own.
+func DeniesOwnHost(v View, h HostView, i clients.PatroniInstance) bool {
+	return i.REST.DeniesOwnHost(HostOfURL(InstanceURL(v, h, i, "")), func(name string) []string {
+		return AddressesInHostsFile(h.Facts.Files[HostsFile].Content, name)
+	})
+}
+
 // InstanceURL returns the URL of a page of an instance's REST API, for a request from its own host. The
 // inventory gives what the instance's configuration does not.
 func InstanceURL(v View, h HostView, i clients.PatroniInstance, page string) string {

@@ -38,6 +38,21 @@ func ReachableClientURLs(v View, m Member) []string {
 	return []string{v.Wanted.ClientURL(spec)}
 }
 
+// ClientURLsByAddress returns the client URLs of a member outside the inventory's group, with an address for each
+// host name. Only the hosts may know that name. A member in the group has its DirectClientURL.
+func ClientURLsByAddress(v View, m Member) (urls []string) {
+	if isInInventory(v, v.HostOf(m)) {
+		return nil
+	}
+	for _, u := range m.ClientURLs {
+		scheme, _, _ := strings.Cut(u, "://")
+		for _, address := range v.ResolvedAddresses[HostOfURL(u)] {
+			urls = append(urls, scheme+"://"+net.JoinHostPort(address, strconv.Itoa(EndpointPort(u))))
+		}
+	}
+	return urls
+}
+
 // IsHostLocal reports whether an endpoint means "this host" to whoever dials it: a
 // loopback or wildcard address, localhost, or a Unix socket.
 func IsHostLocal(endpoint string) bool {
@@ -83,6 +98,17 @@ func URLsNamingMember(v View, m Member, on string) []string {
 
 // HostsFile has the addresses of host names that the admin host may not know.
 const HostsFile = "/etc/hosts"
+
+// AddressesInHostsFile returns the addresses that a hosts file gives a name.
+func AddressesInHostsFile(content []byte, name string) (all []string) {
+	for line := range strings.Lines(string(content)) {
+		line, _, _ = strings.Cut(line, "#")
+		if words := strings.Fields(line); len(words) > 1 && slices.Contains(words[1:], name) {
+			all = append(all, words[0])
+		}
+	}
+	return all
+}
 
 // namesInHostsFile returns the names that a host has for an address, or beside another name.
 func namesInHostsFile(h HostView, address string) (names []string) {

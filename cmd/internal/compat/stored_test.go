@@ -26,7 +26,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/output"
-	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
@@ -122,7 +121,7 @@ func offlineSite(dir string, now time.Time) *observe.Site {
 	offline := errors.New("this test has no hosts")
 	return &observe.Site{
 		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd",
-		State: filepath.Join(dir, ".etcdrill"), PKI: pki.Dir(filepath.Join(dir, "files", "pki")),
+		State: filepath.Join(dir, ".etcdrill"), PKI: filepath.Join(dir, "files", "pki"),
 		Now: func() time.Time { return now }, Deadlines: plan.StandardDeadlines(),
 		Hosts: func(inventory.Host) (host.Host, error) { return nil, offline },
 		Dial:  func(context.Context, string) (observe.Etcd, error) { return nil, offline },

@@ -99,7 +99,7 @@ func (s *site) handInitial() string {
 func madeByHand(t *testing.T, s *site) {
 	ca, err := pki.NewCA(rand.Reader, time.Now())
 	require.NoError(t, err)
-	require.NoError(t, pki.Dir(filepath.Join(filepath.Dir(s.lab.Info().Inventory), "files", "pki")).Save(ca))
+	require.NoError(t, pki.DirAt(filepath.Join(filepath.Dir(s.lab.Info().Inventory), "files", "pki")).Save(ca))
 	for h, name := range handNames {
 		require.NotContains(t, s.sh(t, h, "command -v etcd || echo none"), "/", "these machines come without etcd")
 		s.sh(t, h, "apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -q -y install etcd-server etcd-client >/dev/null && systemctl stop etcd && rm -rf /var/lib/etcd/default && install -d -m 0755 /etc/ssl/etcd")

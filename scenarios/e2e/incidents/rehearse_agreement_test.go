@@ -232,7 +232,7 @@ func (s *simulation) productionState() map[string]string {
 			return err
 		})
 	}
-	for _, root := range []string{s.Rig.Inventory(), s.Rig.State(), string(s.Rig.PKI())} {
+	for _, root := range []string{s.Rig.Inventory(), s.Rig.State(), s.Rig.PKI().Root} {
 		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // it may be missing
 			content, _ := os.ReadFile(path) // a directory has none
 			state[path] = plan.Digest(string(content))

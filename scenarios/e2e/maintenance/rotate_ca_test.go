@@ -138,7 +138,7 @@ func TestRotateCA(t *testing.T) {
 	t.Parallel()
 	rig := labtest.Build(t, labtest.ThreeHosts)
 	labtest.MustRun(t, rig, labtest.Create("ca"))
-	keys := pki.Dir(filepath.Join(filepath.Dir(rig.Inventory()), "files", "pki"))
+	keys := pki.DirAt(filepath.Join(filepath.Dir(rig.Inventory()), "files", "pki"))
 	now := func() *pki.CA {
 		ca, err := keys.Load()
 		require.NoError(t, err)

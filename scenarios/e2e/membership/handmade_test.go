@@ -292,7 +292,7 @@ func TestHandmadeYAMLWithTLS(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	rig := labtest.Build(t, handmadeYAML, h13)
-	keys := rig.Operator("keys").Site.PKI
+	keys := pki.DirAt(rig.Operator("keys").Site.PKI)
 	ca, err := pki.NewCA(rand.Reader, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, keys.Save(ca))

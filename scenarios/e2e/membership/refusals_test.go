@@ -189,17 +189,17 @@ func TestRefusedInventories(t *testing.T) {
 		}
 	})
 	labtest.Chain(t, "no CA in files/pki", func(t *testing.T) {
-		none := func(o *rig.Operator) { o.Site.PKI = pki.Dir(t.TempDir()) }
+		none := func(o *rig.Operator) { o.Site.PKI = t.TempDir() }
 		g.Refused(t, procedure.AddMember{Host: h13}, "ca", none)
 		r := g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", none)
 		require.Contains(t, r.Hint.String(), "files/pki")
 	})
 	labtest.Chain(t, "another CA in files/pki", func(t *testing.T) {
-		dir := pki.Dir(t.TempDir())
+		dir := pki.DirAt(t.TempDir())
 		ca, err := pki.NewCA(rand.Reader, time.Now())
 		require.NoError(t, err)
 		require.NoError(t, dir.Save(ca))
-		other := func(o *rig.Operator) { o.Site.PKI = dir }
+		other := func(o *rig.Operator) { o.Site.PKI = dir.Root }
 		g.Refused(t, procedure.AddMember{Host: h13}, "ca", other)
 		g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", other)
 	})

@@ -46,7 +46,7 @@ func TestInventoryInit(t *testing.T) {
 				if !l.TLS() && call.status != 0 {
 					continue
 				}
-				require.NoError(t, os.RemoveAll(string(r.PKI())))
+				require.NoError(t, os.RemoveAll(r.PKI().Root))
 				o = run(call.status, strings.Fields(call.line)...)
 				require.NoFileExists(t, r.PKI().CAKeyPath())
 				script := strings.Join(fetching.FindAllString(o.Stdout+o.Stderr, -1), "\n")

@@ -332,7 +332,10 @@ func (b *builder) writeFinalFiles(ctx context.Context) error {
 
 // clientFiles returns the actions that write the files of the clients on a host.
 func (b *builder) clientFiles(h capture.Host) (acts []host.Act, err error) {
-	for _, c := range h.Clients {
+	for n, c := range h.Clients {
+		if c.ByUnit {
+			acts = append(acts, unitNaming(c, n)...)
+		}
 		var urls []string
 		for _, member := range b.named(c.Endpoints) {
 			urls = append(urls, b.lab.Here(member.Installation.ClientURL))
@@ -348,6 +351,17 @@ func (b *builder) clientFiles(h capture.Host) (acts []host.Act, err error) {
 		acts = append(append(acts, parentOf(c.Path)...), host.WriteFile{Path: c.Path, Content: b.clientFile(h, c, urls), Owner: "root", Group: "root", Mode: 0o644})
 	}
 	return acts, nil
+}
+
+// unitNaming returns the actions that install a unit which names the file of a client. It is never started.
+func unitNaming(c capture.Client, number int) []host.Act {
+	argument := c.Path
+	if c.Kind == "vip-manager" {
+		argument = "--config=" + argument
+	}
+	unit := host.WriteFile{Path: fmt.Sprintf("/etc/systemd/system/%s-twin%d.service", c.Kind, number+1), Owner: "root", Group: "root", Mode: 0o644}
+	unit.Content = fmt.Appendf(nil, "[Service]\nExecStart=/usr/bin/%s %q\n", c.Kind, argument)
+	return []host.Act{unit, host.Systemctl{Verb: host.DaemonReload}}
 }
 
 func (b *builder) clientFile(h capture.Host, c capture.Client, urls []string) []byte {

@@ -68,9 +68,9 @@ func startBaseline(ctx context.Context, dir, executable string) (p *baselineClus
 	if err := os.WriteFile(file, []byte(text.String()), 0o600); err != nil {
 		return p, err
 	}
-	keys := pki.Dir(filepath.Join(dir, "files", "pki"))
+	keys := pki.DirAt(filepath.Join(dir, "files", "pki"))
 	site := &observe.Site{
-		Inventory: file, Group: "etcd", Edit: "none", State: filepath.Join(dir, ".etcdrill"), PKI: keys,
+		Inventory: file, Group: "etcd", Edit: "none", State: filepath.Join(dir, ".etcdrill"), PKI: keys.Root,
 		Hosts: func(spec inventory.Host) (host.Host, error) { return p.machines[spec.Name], nil },
 		Dial: func(_ context.Context, endpoint string) (observe.Etcd, error) {
 			config, err := rig.ClientTLS(keys)

@@ -155,7 +155,7 @@ func (s *site) endpoints() (urls []string) {
 
 // startScopes starts Patroni on the etcd cluster, and commits the first rows.
 func (s *site) startScopes(ctx context.Context) (err error) {
-	s.ca, err = pki.Dir(filepath.Join(s.lab.Info().Dir, "files", "pki")).Load()
+	s.ca, err = pki.DirAt(filepath.Join(s.lab.Info().Dir, "files", "pki")).Load()
 	if err != nil {
 		return err
 	}

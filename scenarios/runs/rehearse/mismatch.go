@@ -13,16 +13,20 @@ import (
 type mismatch struct {
 	lack             string // what the twin lacks
 	containersHaveIt bool
+	noLabHasIt       bool // that is known
 	details          []string
 }
 
 // reason begins with what the twin lacks, and which lab has it.
 func (m mismatch) reason() string {
-	where := "and so does every lab"
-	if m.containersHaveIt {
-		where = "which only the container lab has (-lab=container)"
+	var where string
+	switch {
+	case m.containersHaveIt:
+		where = ", which only the container lab has (-lab=container)"
+	case m.noLabHasIt:
+		where = ", and so does every lab"
 	}
-	first := fmt.Sprintf("the twin lacks %s, %s; this run does not predict the real one", m.lack, where)
+	first := fmt.Sprintf("the twin lacks %s%s; this run does not predict the real one", m.lack, where)
 	return strings.Join(append([]string{first}, m.details...), "\n")
 }
 
@@ -42,8 +46,9 @@ func (c planComparison) mismatchOf(d planDifference, refusal string) (m mismatch
 		m.containersHaveIt = true
 	case refusal == "" && len(lackedSettings) > 0:
 		m.lack = "production's " + wording.List(lackedSettings)
+		m.noLabHasIt = true // the capture leaves them out
 	default:
-		m.lack = c.lackedState()
+		m.lack, m.noLabHasIt = c.lackedState()
 	}
 	return m
 }
@@ -62,17 +67,17 @@ func diagnosisMismatch(production, twin []string) (m mismatch) {
 	return m
 }
 
-// lackedState returns the most likely of the known differences.
-func (c planComparison) lackedState() string {
+// lackedState returns the most likely of the known differences. What is not captured is in no lab.
+func (c planComparison) lackedState() (lack string, isNotCaptured bool) {
 	for _, entry := range c.notCaptured {
 		if variable, isVariable := leftOutVariable(entry); isVariable {
-			return variable
+			return variable, true
 		}
 	}
 	if len(c.lackedDiagnoses) > 0 {
-		return "the cause of the diagnosis " + c.lackedDiagnoses[0]
+		return "the cause of the diagnosis " + c.lackedDiagnoses[0], false
 	}
-	return "the state in which production makes other changes"
+	return "the state in which production makes other changes", false
 }
 
 // leftOutVariable reads an entry of Capture.Unknown. The format of captures has only that text for a variable

@@ -34,7 +34,7 @@ func anAnswer() string {
 	return strings.Join([]string{
 		raw("units 0 are", "LoadState=loaded\nMainPID=5\nExecMainStartTimestampMonotonic=2000000\nEnvironment=A=1\n"),
 		raw("stats 0 are", stat("/a", "regular file", 3)+stat("/b", "regular empty file", 0)+stat("/d", "directory", 0)),
-		"file 0 read", "file 1 read", "file 1 real /c", raw("heads 0 are", "==> /a <==\n==>\n==> /b <==\n"),
+		"file 0 read", "file 1 read", "file 1 real /c", raw("heads 0 are", "==>"), raw("lengths 0 are", "3 0 "),
 		"sum 0 exists\n", raw("sums 0 are", "00ff  /a\n"),
 		raw("dir 0 wal", "w"), raw("found 0 are", "/d\x00\x00d\x000\x001.5\x00/d\x00.removed-x\x00d\x000\x007.5\x00/d\x00.removed-x/y\x00f\x002\x001\x00/d\x00z\x00f\x003\x001\x00/d\x00cut"),
 		raw("mounts 0 are", "1 2 0:1 / /d rw - ext4 x rw\n"), "dir 0 at /", raw("spaces 0 are", "/\x0010\x004096\x00"),
@@ -54,7 +54,7 @@ func answered(text string) (host.Facts, error) {
 func TestAnswer(t *testing.T) {
 	f, err := answered(anAnswer())
 	require.NoError(t, err)
-	require.Equal(t, "==>", string(f.Files["/a"].Content), "a file may look like what stands between files")
+	require.Equal(t, "==>", string(f.Files["/a"].Content))
 	require.Equal(t, host.File{Exists: true, Real: "/c", Owner: "root", Group: "77", Mode: 0o640, Changed: time.Unix(990, 5e8)}, f.Files["/b"])
 	require.Equal(t, map[string]string{"/a": "00ff"}, f.Sums)
 	require.Equal(t, int64(992), f.Units["a.service"].Since.Unix(), "2 s after a start 10 s before the clock's 1000.5")
@@ -75,10 +75,9 @@ func TestAnswer(t *testing.T) {
 
 	// A file that changes between stat and head yields errChanged, so that it is read again
 	// instead of being misparsed.
-	for was, is := range map[string]string{"==> /a <==\n==>": "==> /a <==\n==>x", "==> /a <==\n": "==> /a <==\nx", "\n==> /b <==\n": "\n==> /b <==\nx"} {
-		changed := strings.Replace("==> /a <==\n==>\n==> /b <==\n", was, is, 1)
-		_, err = answered(strings.Replace(anAnswer(), "==> /a <==\n==>\n==> /b <==\n", changed, 1))
-		require.ErrorIs(t, err, errChanged, "%q", changed)
+	for _, change := range [][2]string{{"==>", "==>x"}, {"==>", "=="}, {"3 0 ", "2 1 "}, {"3 0 ", "3 "}} {
+		_, err = answered(strings.Replace(anAnswer(), "\n"+change[0]+"\n", "\n"+change[1]+"\n", 1))
+		require.ErrorIs(t, err, errChanged, "%q", change)
 	}
 	for i, line := range strings.Split(anAnswer(), "\n") {
 		if strings.HasPrefix(line, "clock") {

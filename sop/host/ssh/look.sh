@@ -110,8 +110,8 @@ in_stats() {
 	[ "$1" ] && case $file_stats in *"$1"*) ;; *) false ;; esac
 }
 
-# One head reads all files and prints their names between them. The parser takes their
-# lengths from stats.
+# One head reads all files, with nothing between them. The parser takes their lengths from
+# stats, and checks them against those afterwards.
 files() { # PATH FINGERPRINT...
 	n=0 count=$(($# / 2))
 	while [ "$n" -lt "$count" ]; do
@@ -132,7 +132,10 @@ files() { # PATH FINGERPRINT...
 	done
 	[ $# = 0 ] && return
 	begin heads 0 are
-	head -v -c 8388609 -- "$@" 2>/dev/null
+	head -q -c 8388609 -- "$@" 2>/dev/null
+	end
+	begin lengths 0 are
+	stat -L --printf '%s ' -- "$@" 2>/dev/null
 	end
 }
 

@@ -52,6 +52,7 @@ type reading struct {
 	files    []int          // indexes of the files in heads
 	cached   map[int][]byte // contents of the unchanged files, by index
 	heads    []byte
+	lengths  []string          // of those files, after they were read
 	at       map[string]string // the existing part of each directory's path
 	spaces   map[string]int64
 	listed   map[string]bool // whether find has reported each directory that it was given

@@ -29,7 +29,7 @@ func askLocally(t *testing.T, q host.Question, known cache, ahead string) (host.
 
 func TestUnchangedFilesAreNotReadAgain(t *testing.T) {
 	dir := t.TempDir()
-	conf, key, added := filepath.Join(dir, "conf"), filepath.Join(dir, "key"), filepath.Join(dir, "added")
+	conf, key, added := filepath.Join(dir, "my conf: é"), filepath.Join(dir, "key"), filepath.Join(dir, "added")
 	replace := func(name, content string) { // the old inode is still in use, so the new one differs
 		require.NoError(t, os.WriteFile(name+".new", []byte(content), 0o600))
 		require.NoError(t, os.Rename(name+".new", name))
@@ -40,7 +40,7 @@ func TestUnchangedFilesAreNotReadAgain(t *testing.T) {
 
 	askLocally(t, q, known, "-60")
 	first, out := askLocally(t, q, known, "60")
-	require.Contains(t, out, "==> "+conf, "a file that has just changed could change again within one tick")
+	require.Contains(t, out, "file 0 read", "a file that has just changed could change again within one tick")
 	first.Files[conf].Content[0] = '!'
 	again, out := askLocally(t, q, known, "60")
 	require.NotContains(t, out, "+heads")
@@ -51,7 +51,7 @@ func TestUnchangedFilesAreNotReadAgain(t *testing.T) {
 	replace(added, "new")
 	again, out = askLocally(t, q, known, "60")
 	require.Equal(t, "new", string(again.Files[added].Content))
-	require.NotContains(t, out, "==> "+conf, "each file has its own fingerprint")
+	require.NotContains(t, out, "file 0 read", "each file has its own fingerprint")
 
 	replace(conf, "two")
 	replace(key, "two")

@@ -271,9 +271,8 @@ func (a *reading) combine() error {
 	return nil
 }
 
-// contents splits the output of head into files. Each file has a header line with its name,
-// followed by as many bytes as stat reported. An empty line precedes every header but the
-// first.
+// contents splits the output of head into files. Each has as many bytes as stat reported, both
+// before and after it was read.
 func (a *reading) contents() (map[int][]byte, error) {
 	read := maps.Clone(a.cached)
 	rest := a.heads
@@ -283,15 +282,11 @@ func (a *reading) contents() (map[int][]byte, error) {
 		if !ok {
 			return nil, fmt.Errorf("%w: %s", errChanged, name)
 		}
-		head := "==> " + name + " <==\n"
-		if n > 0 {
-			head = "\n" + head
-		}
 		length := min(st.size, maxFile+1)
-		if !bytes.HasPrefix(rest, []byte(head)) || int64(len(rest)-len(head)) < length {
+		keptLength := n < len(a.lengths) && a.lengths[n] == strconv.FormatInt(st.size, 10)
+		if !keptLength || int64(len(rest)) < length {
 			return nil, fmt.Errorf("%w: %s", errChanged, name)
 		}
-		rest = rest[len(head):]
 		if length > 0 {
 			read[i] = rest[:length:length]
 		} else {

@@ -39,6 +39,7 @@ var protocol = map[string]parser{
 	"sum exists":   (*reading).unknownSum,
 	"sum problem":  (*reading).unknownSum,
 	"sum same":     (*reading).sameSum,
+	"lengths are":  always(func(a *reading, r result) { a.lengths = strings.Fields(r.text()) }),
 	"sums are":     always(func(a *reading, r result) { a.readSums(r.text()) }),
 	"glob has":     (*reading).globMatch,
 	"mentions are": (*reading).mentions,

@@ -152,7 +152,7 @@ func (g *Rig) OperatorAt(dir, name string) *Operator {
 	state := filepath.Join(dir, ".etcdrill")
 	run := fmt.Sprintf("run-%03d", g.ops)
 	op.Site = (&observe.Site{
-		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd", State: state, PKI: pki.Dir(filepath.Join(dir, "files/pki")),
+		Inventory: filepath.Join(dir, "pigsty.yml"), Group: "etcd", State: state, PKI: filepath.Join(dir, "files/pki"),
 		Hosts: func(spec inventory.Host) (host.Host, error) {
 			g.World.Mu.Lock()
 			defer g.World.Mu.Unlock()

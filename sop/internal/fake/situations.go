@@ -317,4 +317,4 @@ type Wrapped struct{ plan.Procedure }
 
 func (w Wrapped) Unwrap() plan.Procedure { return w.Procedure }
 
-func (g *Rig) PKI() pki.Dir { return pki.Dir(filepath.Join(g.Dir, "files/pki")) }
+func (g *Rig) PKI() pki.Dir { return pki.DirAt(filepath.Join(g.Dir, "files/pki")) }

@@ -65,7 +65,7 @@ func (op *Operator) stranger(p *Process) string {
 		return ""
 	}
 	if op.shows == nil {
-		ca, err := op.Site.PKI.Load()
+		ca, err := pki.DirAt(op.Site.PKI).Load()
 		if err != nil {
 			return ""
 		}
@@ -131,7 +131,7 @@ func (g *Rig) WithCerts(n int) *Postgres {
 // Certs issues the clients' certificates and enables verification everywhere.
 func (g *Rig) Certs() {
 	g.T.Helper()
-	ca, err := pki.Dir(filepath.Join(g.Dir, "files/pki")).Load()
+	ca, err := pki.DirAt(filepath.Join(g.Dir, "files/pki")).Load()
 	require.NoError(g.T, err)
 	issue := func(name, host string) []byte {
 		pair, err := ca.Issue(rand.NewChaCha8([32]byte{8}), time.Now(), pki.Leaf{Name: name, Host: host})
@@ -187,7 +187,7 @@ func (g *Rig) Signing() {
 	g.T.Helper()
 	g.RotationPhase(view.Sign)
 	g.AllGotIn()
-	ca, err := pki.Dir(filepath.Join(g.Dir, "files/pki")).Load()
+	ca, err := pki.DirAt(filepath.Join(g.Dir, "files/pki")).Load()
 	require.NoError(g.T, err)
 	for _, p := range g.World.clients {
 		cert, err := ca.Resign(rand.NewChaCha8([32]byte{6}), time.Now(), p.Cert)
@@ -246,7 +246,7 @@ func (g *Rig) OldCert(ca *pki.CA) []byte {
 	g.T.Helper()
 	if ca == nil {
 		var err error
-		ca, err = pki.Dir(filepath.Join(g.Dir, "files/pki")).LoadOld()
+		ca, err = pki.DirAt(filepath.Join(g.Dir, "files/pki")).LoadOld()
 		require.NoError(g.T, err)
 	}
 	pair, err := ca.Issue(rand.NewChaCha8([32]byte{4}), time.Now(), pki.Leaf{Name: "etcd-2", Host: Hosts[1]})

@@ -127,6 +127,9 @@ func WithInventorySafeguards(traits plan.ProcedureTraits, v view.View, pl plan.P
 	if s := sudoWorks(hosts); s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
+	if s := GroupHasOneCluster(); s.Holds(v) != nil {
+		pl = prependSafeguard(pl, s)
+	}
 	return pl
 }
 

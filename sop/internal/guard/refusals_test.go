@@ -212,7 +212,7 @@ func TestRefusals(t *testing.T) {
 			require.NoError(g.T, os.RemoveAll(g.Dir+"/files"))
 			ca, err := pki.NewCA(g.Operator().Site.Random, time.Now())
 			require.NoError(g.T, err)
-			require.NoError(g.T, pki.Dir(g.Dir+"/files/pki").Save(ca))
+			require.NoError(g.T, pki.DirAt(g.Dir+"/files/pki").Save(ca))
 		}, add, "ca", "does not trust the CA in files/pki"},
 		{"a number that was another's", 4, "", func(g *fake.Rig) {
 			g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})

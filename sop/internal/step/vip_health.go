@@ -129,7 +129,7 @@ func VIPVersionSupported(name, cluster string) plan.Safeguard {
 			if _, err := view.HostFacts(v, name); err != nil {
 				return err
 			}
-			reported, where := vipManagerVersion(v, name)
+			reported, where := VIPManagerVersion(v, name)
 			is, known := version.Parse(reported)
 			ip, _ := vipConfig(v, name)
 			switch {

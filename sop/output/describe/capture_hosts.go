@@ -393,6 +393,7 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 	}
 	for _, found := range hv.FoundClients {
 		client, file := capture.Client{Kind: string(found.Kind), Path: found.Path, Runs: hv.RunsClient(found)}, hv.Facts.Files[found.Path]
+		client.ByUnit = found.Kind != clients.Other && !found.IsAtUsualPath()
 		if file.Problem != "" {
 			c.noteUnknown("a client's file on %s, which could not be read", name)
 		}

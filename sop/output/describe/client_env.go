@@ -66,11 +66,11 @@ func clientFileCandidates(s *observe.Observer, v view.View, own bool) []view.Cli
 		}
 	}
 	for _, m := range v.LivingVoters() {
-		all = append(all, view.ClientFiles{CA: s.PKI.CACertPath(), Cert: s.PKI.CertPath(m.Name), Key: s.PKI.KeyPath(m.Name)})
+		all = append(all, view.ClientFiles{CA: v.Admin.PKIDir.CACertPath(), Cert: v.Admin.PKIDir.CertPath(m.Name), Key: v.Admin.PKIDir.KeyPath(m.Name)})
 	}
 	for _, h := range v.Wanted.Hosts {
 		n := v.MemberName(h.Name)
-		all = append(all, view.ClientFiles{CA: s.PKI.CACertPath(), Cert: s.PKI.CertPath(n), Key: s.PKI.KeyPath(n)})
+		all = append(all, view.ClientFiles{CA: v.Admin.PKIDir.CACertPath(), Cert: v.Admin.PKIDir.CertPath(n), Key: v.Admin.PKIDir.KeyPath(n)})
 	}
 	return all
 }

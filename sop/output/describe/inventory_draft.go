@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -65,10 +66,11 @@ func DraftInventory(ctx context.Context, s *observe.Observer, from inventory.Hos
 		unread := "Patroni's keys could not be read. List the Patroni hosts that are not members in the group postgres_cluster."
 		notes += textfmt.WrapText("", "", unread)
 	}
-	if _, err := s.PKI.Load(); err != nil || !c.Listed {
-		if seen, commands := observe.FetchCredentials(sources, s.PKI, !c.Listed); !seen.IsEmpty() {
+	if _, err := pki.DirAt(s.PKI).Load(); err != nil || !c.Listed {
+		if seen, commands := observe.FetchCredentials(sources, pki.DirAt(s.PKI), !c.Listed); !seen.IsEmpty() {
 			where := seen.String()
 			if len(commands) > 0 {
+				where += " If your installer keeps its CA on this host, name its files with etcd_ca_cert_from and etcd_ca_key_from instead."
 				where += " Nothing was copied. To fetch the files:"
 			}
 			notes += textfmt.WrapText("", "", textfmt.Plain("The cluster uses TLS. "+where, false))

@@ -122,7 +122,7 @@ var topics = []struct {
 	}, {
 		Name: "one-cluster",
 		Checks: "refuses if the members report different cluster IDs, leaders or raft terms. It also requires that " +
-			"the leader has led for at least a second",
+			"the leader has led for at least a second. Every change is refused if the group has the hosts of several clusters",
 		ByHand: show.Shell("etcdctl endpoint status --cluster -w json"),
 	}, {
 		Name:   "same-list",
@@ -383,6 +383,11 @@ var topics = []struct {
 		Lasting: true,
 		ByHand:  show.Shell("etcdctl endpoint status --cluster -w json"),
 	}, {
+		Name:   "vip-stays-up",
+		Checks: "refuses to defragment while a vip-manager 5.1 or newer uses the cluster, unless an alarm is raised",
+		Risk:   "the VIP goes down while a member is defragmented, if that takes a second or more",
+		ByHand: show.Shell("vip-manager --version"),
+	}, {
 		Name: "defrag-version",
 		Checks: "refuses to defragment if a member runs etcd 3.5.0 to 3.5.5. In those versions, a crash during a " +
 			"defragmentation makes the members' revisions diverge (etcd#14685)",
@@ -477,6 +482,13 @@ var topics = []struct {
 			"an upgrade while authentication is enabled, and `enableAuth`",
 		Show:    advice.Shell("etcdctl endpoint status --cluster -w table"),
 		Lasting: true,
+	}, {
+		Name: "supported-version",
+		Checks: "refuses a planned change if a member runs an etcd older than " + version.OldestEtcd() +
+			". Snapshots and repairs are not refused, except for adding a member",
+		Risk: "the steps are not tested with that version. etcd 3.3 has no learners, so a new member votes at once, " +
+			"and can cost the quorum if it does not start",
+		ByHand: show.Shell("etcdctl endpoint status --cluster -w table"),
 	}, {
 		Name:    "not-older",
 		Checks:  "refuses an upgrade if a member already runs a newer version than VERSION, or than `etcd_version` for `apply`",

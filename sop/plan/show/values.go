@@ -133,7 +133,7 @@ func Inventory() Value {
 // PKIDir is the admin host's directory of certificates.
 func PKIDir() Value {
 	return Computed("files/pki", func(v view.View, _ string) string {
-		return cmp.Or(string(v.Admin.PKIDir), "files/pki")
+		return cmp.Or(v.Admin.PKIDir.Root, "files/pki")
 	})
 }
 
@@ -143,7 +143,7 @@ func IssuedCert() Value {
 		if host == "" {
 			return ""
 		}
-		return pki.Dir(PKIDir().on(v, host)).CertPath(v.MemberName(host))
+		return pki.DirAt(PKIDir().on(v, host)).CertPath(v.MemberName(host))
 	})
 }
 

@@ -50,6 +50,9 @@ func ApplyRules(v view.View) []Diagnosed {
 
 // detectAll returns what the rules find, and then the failures that none of them accounts for.
 func detectAll(v view.View) (all []Diagnosed) {
+	if r := severalClustersRule(); len(r.detect(v)) > 0 {
+		return r.complete(v, r.detect(v))
+	}
 	undiagnosed := v.MemberStates()
 	for _, r := range Rules() {
 		if r.detect != nil {

@@ -163,9 +163,9 @@ func remedyCases() map[string]func(c *remedyCase) {
 		},
 		"client-certificate-unusable": func(c *remedyCase) { c.connectionsFail("remote error: tls: bad certificate") },
 		"ca-mismatch": func(c *remedyCase) {
-			other := pki.Dir(filepath.Join(c.Dir, "other"))
+			other := pki.DirAt(filepath.Join(c.Dir, "other"))
 			require.NoError(c.T, other.Save(fake.NewCA(c.Rig, "other")))
-			c.withSite(func(s *observe.Observer) { s.PKI = other })
+			c.withSite(func(s *observe.Observer) { s.PKI = other.Root })
 		},
 		"cluster-changed": func(c *remedyCase) { require.NoError(c.T, c.Operator().Site.StateDir().RecordClusterID(1)) },
 		"cluster-unreachable": func(c *remedyCase) {

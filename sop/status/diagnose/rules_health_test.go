@@ -163,14 +163,14 @@ func TestHealthExpiredCAIsRenewed(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		site := g.Operator().Site
 		ca, err := pki.NewCA(site.Random, time.Now().Add(time.Hour-pki.CAValidity))
-		require.NoError(g.T, errors.Join(err, site.PKI.Save(ca)))
+		require.NoError(g.T, errors.Join(err, pki.DirAt(site.PKI).Save(ca)))
 		g.Must(g.Create())
 		require.True(g.T, g.Must(procedure.RotateAuthority{Phase: plan.RenewCAPhase}).Plan.Empty(), "it is still valid")
 		time.Sleep(time.Hour)
 		g.StopEtcd(fake.Hosts[:3]...)
 		require.Equal(g.T, []string{"ca-expired"}, dueIDs(g.Examine()))
 		require.Equal(g.T, []string{"rotateCerts -ca=renew", "repairMember " + strings.Join(fake.Hosts[:3], ",")}, g.FollowAdvice())
-		kept, _ := filepath.Glob(site.PKI.CACertPath() + ".expired-*")
+		kept, _ := filepath.Glob(pki.DirAt(site.PKI).CACertPath() + ".expired-*")
 		require.Len(g.T, kept, 1)
 	})
 }

@@ -6,17 +6,31 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// severalClustersRule is reported alone. Every other rule takes the group for one cluster, and so would misjudge it.
+func severalClustersRule() Rule {
+	return Rule{ID: "several-clusters", Severity: advice.SeverityError,
+		Cause: advice.KnownCause("One group of the inventory lists the hosts of several etcd clusters, as for several zones."),
+		detect: func(v view.View) (all []advice.Finding) {
+			for _, r := range plan.RefusalsIn(guard.GroupHasOneCluster().Holds(v)) {
+				all = append(all, advice.Finding{Message: r.Found, Advice: advice.Steps{advice.Say("To go on, ").Join(r.Hint).Add(".")}})
+			}
+			return all
+		}}
+}
+
 // inventoryRules are about the inventory file itself.
 func inventoryRules() []Rule {
 	return []Rule{
 		{ID: "inventory-error", Severity: advice.SeverityError, detect: inventoryErrors,
 			Cause: advice.KnownCause("The inventory has an error, and procedures refuse to run until it is corrected.")},
+		severalClustersRule(),
 		{ID: "inventory-clients-unknown", Severity: advice.SeverityWarning, detect: unknownClients,
 			Cause: advice.KnownCause("Parts of the inventory that describe etcd's clients cannot be read. " +
 				"Procedures that involve clients refuse to run.")},

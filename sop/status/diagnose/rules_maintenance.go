@@ -33,7 +33,9 @@ func maintenanceRules() []Rule {
 			Cause: advice.KnownCause("etcd supports mixed minor versions only during an upgrade or a downgrade.")},
 		{ID: "version-unsupported", Severity: advice.SeverityWarning, detect: versionsUnsupported,
 			Cause: advice.KnownCause("etcdrill does not support this version of etcd, so status cannot check everything, " +
-				"and procedures may fail.")},
+				"and only repairs and snapshots run.")},
+		{ID: "version-newer", Severity: advice.SeverityInfo, detect: versionsNewerThanKnown,
+			Cause: advice.KnownCause("A release of etcd, Patroni or vip-manager may behave in ways that etcdrill does not expect.")},
 		{ID: "clock-skew", Severity: advice.SeverityInfo, explains: []string{safeguard.Clocks}, detect: clockSkew,
 			Cause: advice.KnownCause("A host's clock is more than a second off, so it may reject a certificate " +
 				"that was just issued.")},
@@ -93,23 +95,6 @@ func versionsMixed(v view.View) []advice.Finding {
 			f.Recommend(advice.Run(advice.TargetUpgrade, running[0]).With(advice.FlagDowngrade))
 		}
 	}
-	return []advice.Finding{f}
-}
-
-// versionsUnsupported finds the releases that are too old for the command upgrade.
-func versionsUnsupported(v view.View) []advice.Finding {
-	oldest := version.Etcd(version.OldestEtcd() + ".0")
-	tooOld := slices.DeleteFunc(v.Versions(), func(release string) bool {
-		running, isKnown := version.ParseRelease(release)
-		return !isKnown || running.Compare(oldest) >= 0
-	})
-	if len(tooOld) == 0 {
-		return nil
-	}
-	f := advice.Finding{Message: "etcd " + strings.Join(tooOld, " and ") + " is not supported"}
-	f.Instruct("Save a snapshot with etcdctl. Then upgrade to etcd " + oldest.Line() + " by hand, one member and one " +
-		"minor version at a time, as etcd's upgrade guide describes. Debian 12 has that version.")
-	f.Advise(advice.Do(advice.Upgrade(oldest.AddMinors(1).NewestTested().String())).Afterwards())
 	return []advice.Finding{f}
 }
 

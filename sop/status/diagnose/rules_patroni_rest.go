@@ -108,8 +108,7 @@ func uncheckedRESTAPIs(v view.View) (needRoot, others []advice.Note) {
 			needRoot = append(needRoot, advice.NoteOn(r.Host, "Patroni on %s was not asked, because that needs root: %s",
 				r.Host, o.Problem))
 		}
-		url := view.InstanceURL(v, v.HostOrZero(r.Host), r.Config, "")
-		if r.Config.REST.DeniesChangesFrom(view.HostOfURL(url)) {
+		if view.DeniesOwnHost(v, v.HostOrZero(r.Host), r.Config) {
 			deniesHost = textfmt.AppendNew(deniesHost, r.Host)
 		}
 		if !r.Config.REST.ReadsNeedCert && lacksCtlCertificate(r) {

@@ -145,7 +145,7 @@ func movedCluster(v view.View) advice.Finding {
 // readLogsHint is the advice for an outage whose cause is not known.
 func readLogsHint(v view.View) string {
 	log := advice.RunOnHost(view.AnyHost, shell.Join("journalctl", "-u", v.UnitName(view.AnyHost)))
-	return "Check that the members reach each other's peer ports. " + dataIntact +
+	return "Check that the members reach each other's peer ports. " + againstRestore(v) +
 		" Read etcd's log on the members:" + plan.CommandLine(v, log)
 }
 

@@ -11,11 +11,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-const dataIntact = "Do not restore a snapshot: a majority still has its data."
+// againstRestore says why a restore is not the remedy, as far as that was seen.
+func againstRestore(v view.View) string {
+	if health.StoppedDataHidden(v) {
+		return "Do not restore a snapshot yet: a majority may have its data, which only root can see."
+	}
+	return "Do not restore a snapshot: a majority still has its data."
+}
 
 // recoverVoters advises how the quorum comes back while a majority still has its data. Nothing is lost.
 func recoverVoters(v view.View, o health.Outage) advice.Finding {
 	f, down := advice.Finding{Message: describeMissingQuorum(v, o)}, o.Down
+	if health.StoppedDataHidden(v) {
+		f.Cause = advice.KnownCause("Fewer than a majority of the voters work. Whether the others have any data was not seen; that takes -sudo.")
+	}
 	isCutOff := func(s view.MemberState) bool { return health.IsDisconnected(v, s.Host) }
 	// A start does not help a member that exits for a known reason. Its own diagnosis says what does.
 	exits := func(s view.MemberState) bool {
@@ -50,10 +59,12 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 	case slices.ContainsFunc(v.MemberStates(), canBeRepaired): // repairMember also starts the stopped ones
 		both := v.MemberStatesWhere(func(s view.MemberState) bool { return canBeRepaired(s) || canStart(s) })
 		f.Recommend(advice.Run(advice.TargetRepairMember, view.JoinHosts(both)))
+	case slices.ContainsFunc(stopped, func(s view.MemberState) bool { return s.Unit.Load == "not-found" && needsRoot(s) }):
+		return needsRootFinding(f.Message) // the cluster may have been removed
 	case len(stopped) > 0:
 		f.Recommend(advice.Run(advice.TargetStartMember, view.JoinHosts(stopped)))
 	case slices.ContainsFunc(down, exits):
-		f.Instruct("Repair the members that exit. " + dataIntact)
+		f.Instruct("Repair the members that exit. " + againstRestore(v))
 		for _, s := range down {
 			if exits(s) {
 				f.CausedBy = append(f.CausedBy, advice.Program{Host: s.Host})
@@ -105,5 +116,5 @@ func adviseReconnect(v view.View, f *advice.Finding) {
 	if failed := failedPeerConnections(v); len(failed) > 0 {
 		explainConnection(f, mostInformative(failed), "peer")
 	}
-	f.Add(dataIntact)
+	f.Add(againstRestore(v))
 }

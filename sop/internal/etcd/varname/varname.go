@@ -28,6 +28,13 @@ const (
 // ForSlowHosts is the advice in the message of a timeout that TimeoutFactor lengthens.
 const ForSlowHosts = `for slow hosts, raise ` + TimeoutFactor + ` in the inventory`
 
+// The variables that say where another installer has put something.
+const (
+	MembersGroup = "etcd_members_group"
+	CACertFrom   = "etcd_ca_cert_from"
+	CAKeyFrom    = "etcd_ca_key_from"
+)
+
 // Release returns the variables that say which etcd is installed, and from where.
 func Release() []string {
 	return []string{Version, "etcd_package", "etcd_package_version", "etcd_binary_from", "etcd_binary_sha256"}
@@ -42,7 +49,7 @@ func Settings() []string {
 func SameOnAllMembers() []string {
 	return append(Release(),
 		"etcd_cluster", HeartbeatInterval, QuotaBackendBytes, RootPassword,
-		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", ForeignScopes, Scheme,
+		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", CACertFrom, CAKeyFrom, MembersGroup, ForeignScopes, Scheme,
 		CertValidity, "admin_ip", "prometheus_sd_dir",
 	)
 }

@@ -163,7 +163,7 @@ func TestARebuildAfterTheLossOfTheCA(t *testing.T) {
 	onSite(t, s, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(len(members), "", "")) // no client has the new CA yet
 		g.WipeData(members...)
-		require.NoError(g.T, os.RemoveAll(string(g.PKI())))
+		require.NoError(g.T, os.RemoveAll(g.PKI().Root))
 		for _, name := range members {
 			delete(g.World.Machines[name].Files, config.CAPath)
 		}

@@ -52,7 +52,7 @@ func (i PatroniInstance) HBARules(file []byte) (rules []HBARule, place string) {
 	text := string(file)
 	switch {
 	case i.WritesHBAFile():
-		text = i.hbaRules
+		text = i.hbaRulesByRole + i.hbaRules
 		place = cmp.Or(i.Dir, i.Path)
 	case strings.Contains(text, "overwritten by Patroni"):
 		place = "Patroni's dynamic configuration (which you can edit once etcd serves)"

@@ -101,6 +101,14 @@ var programs = map[Kind][]string{Patroni: {"patroni", "patroni.py"}, VIPManager:
 
 var usualFiles = []string{"/etc/patroni/*.yml", "/etc/patroni/*.yaml", "/etc/patroni.y*ml", "/etc/vip-manager/*.y*ml", "/etc/vip-manager.y*ml"}
 
+// IsAtUsualPath reports whether the client's file is found without its unit or its process.
+func (c Client) IsAtUsualPath() bool {
+	return c.Path == Usual(c.Kind).Path || slices.ContainsFunc(usualFiles, func(pattern string) bool {
+		matches, _ := path.Match(pattern, c.Path) // the patterns are valid
+		return matches
+	})
+}
+
 func unitFiles(k Kind) []string {
 	return []string{"/etc/systemd/system/*" + string(k) + "*.service", "/etc/systemd/system/*.wants/*" + string(k) + "*.service"}
 }

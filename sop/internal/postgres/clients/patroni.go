@@ -37,6 +37,7 @@ type PatroniInstance struct {
 	SocketDir                           string // the first of unix_socket_directories; "" if the local configuration has none
 	hbaFile                             string // see HBAFile
 	hbaRules                            string // postgresql.pg_hba, joined by commas
+	hbaRulesByRole                      string // likewise, with a line for each key such as pg_hba_primary
 	// PostgresConnect is the advertised host:port of PostgreSQL.
 	PostgresConnect string
 	// NoFailover is set if its tags forbid a promotion.
@@ -69,6 +70,8 @@ type EtcdAccess struct {
 	ByURL          bool // url or proxy names one endpoint
 	OneHost        bool // host names one endpoint
 	UseProxies     bool // it does not discover the members
+	// SkipsVerification is set if it accepts any certificate, and SkipsName if it accepts one for another host.
+	SkipsVerification, SkipsName bool
 }
 
 // Location says where the files of its PostgreSQL are.
@@ -228,6 +231,11 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 	i.PgCtlName = s["postgresql.bin_name.pg_ctl"]
 	i.hbaFile = s["postgresql.parameters.hba_file"]
 	i.hbaRules = s["postgresql.pg_hba"]
+	for _, role := range []string{"primary", "replica", "standby_leader"} {
+		if rules := s["postgresql.pg_hba_"+role]; rules != "" {
+			i.hbaRulesByRole += rules + "\n"
+		}
+	}
 	i.SocketDir, _, _ = strings.Cut(s["postgresql.parameters.unix_socket_directories"], ",")
 	i.Unfollowed = s.unfollowedKeys(i.Store)
 	i.PostgresConnect = s["postgresql.connect_address"]
@@ -236,7 +244,7 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 		namespace := cmp.Or(s["namespace"], s[i.Store+".namespace"])
 		i.ScopePrefix = config.Patroni{Namespace: namespace, Scope: i.Scope}.Prefix()
 		i.Prefix = i.ScopePrefix
-		if group, err := strconv.Atoi(s["citus.group"]); err == nil && s["citus.database"] != "" {
+		if group, err := strconv.Atoi(s["citus.group"]); err == nil && cmp.Or(s["citus.database"], s["citus.databases"]) != "" {
 			i.Prefix += strconv.Itoa(group) + "/"
 		}
 	}
@@ -277,5 +285,8 @@ func (s patroniSettings) etcdAccess(store string) (EtcdAccess, error) {
 		ByURL:      p.ByURL,
 		OneHost:    p.OneHost,
 		UseProxies: p.UseProxies,
+
+		SkipsVerification: s.isOff(store + ".verify"),
+		SkipsName:         s.isOff(store + ".verify_hostname"),
 	}, nil
 }

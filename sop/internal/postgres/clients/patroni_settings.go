@@ -77,6 +77,9 @@ func (s patroniSettings) remove(key string) {
 	}
 }
 
+// isOff reports whether a boolean that is true by default is turned off.
+func (s patroniSettings) isOff(key string) bool { return s[key] != "" && !isTrue(s[key]) }
+
 func (s patroniSettings) hasSection(name string) bool {
 	_, found := s[name+"."]
 	return found

@@ -1,6 +1,6 @@
 package clients
 
-// This table has each key of Patroni 4.1 in the sections etcd, etcd3, restapi, ctl and tags, the paths in
+// This table has each key of Patroni 5.0 in the sections etcd, etcd3, restapi, ctl and tags, the paths in
 // postgresql, and the other keys that etcdrill reads. Its sources are patroni/validator.py, and Patroni's code
 // for the keys that the validator lacks. It says which variables set a key, and it is the only way to a value:
 // merged settings have no key that is missing here or is irrelevant. docs/reference/patroni-settings.md is generated
@@ -66,6 +66,7 @@ const (
 	staysOnHost = "a request does not leave the API's host, so its certificate is not verified"
 	comparesWAL = "a primary is chosen by the WAL that it has, however it got that"
 	readsSync   = "etcdrill reads which standbys are synchronous, and does not choose them"
+	rulesOfRole = "like `pg_hba`; the file may have the rules of any role"
 	neverRun    = "etcdrill neither runs nor prints it"
 )
 
@@ -101,6 +102,9 @@ var patroniKeys = []patroniKey{
 	follow("etcd3.cacert", "ETCD3_CACERT", "the CA that the probe trusts"),
 	follow("etcd3.cert", "ETCD3_CERT", "the certificate that the probe presents"),
 	follow("etcd3.key", "ETCD3_KEY", "its key"),
+	follow("etcd3.verify", "ETCD3_VERIFY", "if it is false, the probe does not blame the instance's CA file").as(booleanValue),
+	follow("etcd3.verify_hostname", "ETCD3_VERIFY_HOSTNAME", "if it is false, the probe accepts a certificate for another host").as(booleanValue),
+	ignore("etcd3.hostname_checks_common_name", "ETCD3_HOSTNAME_CHECKS_COMMON_NAME", "etcd itself needs the names as SANs"),
 	follow("etcd3.namespace", "ETCD3_NAMESPACE", "the namespace, if there is none at the top of the file"),
 
 	follow("restapi.listen", "RESTAPI_LISTEN", "the address at which the API is asked"),
@@ -112,8 +116,8 @@ var patroniKeys = []patroniKey{
 	follow("restapi.keyfile", "RESTAPI_KEYFILE", "its key, if it is the client certificate"),
 	follow("restapi.keyfile_password", "RESTAPI_KEYFILE_PASSWORD", "the password of that key"),
 	follow("restapi.verify_client", "RESTAPI_VERIFY_CLIENT", "which requests get a client certificate"),
-	follow("restapi.allowlist", "RESTAPI_ALLOWLIST", "`status` says if it excludes the instance's own host. "+
-		"Host names in it are not resolved").as(listValue),
+	follow("restapi.allowlist", "RESTAPI_ALLOWLIST", "`status` says if it excludes the instance's own host, and `SwitchOver` refuses. "+
+		"Host names in it are resolved only through the host's `/etc/hosts`").as(listValue),
 	follow("restapi.allowlist_include_members", "RESTAPI_ALLOWLIST_INCLUDE_MEMBERS",
 		"the own host then counts as allowed").as(booleanValue),
 	ignore("restapi.cafile", "RESTAPI_CAFILE", "a request shows whether the API accepts the client certificate").forCtl(),
@@ -160,6 +164,9 @@ var patroniKeys = []patroniKey{
 	follow("postgresql.parameters.hba_file", "", "the file that is searched for old addresses"),
 	follow("postgresql.parameters.unix_socket_directories", "", "the socket in a printed `psql` command"),
 	follow("postgresql.pg_hba", "", "the rules that are searched for old addresses, in place of that file, and compared with it before a reload"),
+	follow("postgresql.pg_hba_primary", "", rulesOfRole),
+	follow("postgresql.pg_hba_replica", "", rulesOfRole),
+	follow("postgresql.pg_hba_standby_leader", "", rulesOfRole),
 	follow("postgresql.listen", "POSTGRESQL_LISTEN", "checked for old addresses"),
 	follow("postgresql.connect_address", "POSTGRESQL_CONNECT_ADDRESS", "the address by which other instances know it"),
 	follow("postgresql.name", "", "the instance's name, if there is none at the top of the file"),
@@ -168,7 +175,8 @@ var patroniKeys = []patroniKey{
 	follow("scope", "SCOPE", "the cluster's name in the keys"),
 	follow("namespace", "NAMESPACE", "the start of the keys").forCtl(),
 	follow("citus.group", "CITUS_GROUP", "each group has keys and a leader of its own").forCtl(),
-	follow("citus.database", "CITUS_DATABASE", "without it, `group` is ignored").forCtl(),
+	follow("citus.database", "CITUS_DATABASE", "without it or `databases`, `group` is ignored").forCtl(),
+	follow("citus.databases", "CITUS_DATABASES", "like `database`").as(listValue).forCtl(),
 	follow("log.dir", "LOG_DIR", "where the log of a failing Patroni is read"),
 	follow("raft.self_addr", "RAFT_SELF_ADDR", "selects the store raft, unless there is an earlier one"),
 	follow("raft.partner_addrs", "RAFT_PARTNER_ADDRS", "likewise"),

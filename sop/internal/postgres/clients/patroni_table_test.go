@@ -56,8 +56,9 @@ func TestReference(t *testing.T) {
 
 func TestTableHasTheKeysOfPatronisValidator(t *testing.T) {
 	for section, keys := range map[string]string{
-		"etcd3": "host hosts srv srv_suffix url proxy protocol username password cacert cert key",
-		"ctl":   "insecure cacert certfile keyfile keyfile_password",
+		"etcd3": "host hosts srv srv_suffix url proxy protocol username password cacert cert key " +
+			"verify verify_hostname hostname_checks_common_name",
+		"ctl": "insecure cacert certfile keyfile keyfile_password",
 		"restapi": "thread_pool_size listen connect_address authentication.username authentication.password certfile " +
 			"keyfile keyfile_password cafile ciphers verify_client allowlist allowlist_include_members " +
 			"http_extra_headers https_extra_headers request_queue_size server_tokens",
@@ -100,6 +101,9 @@ func effectCases() map[string]effectCase {
 		"postgresql.pg_hba":               {"host all all 10.0.0.0/8 md5", ""},
 		"citus.group":                     {"1", "citus: {database: db}"},
 		"citus.database":                  {"db", "citus: {group: 1}"},
+		"citus.databases":                 {"db", "citus: {group: 1}"},
+		"etcd3.verify":                    {"false", ""},
+		"etcd3.verify_hostname":           {"false", ""},
 		"raft.self_addr":                  {"a", "etcd3: null"},
 		"raft.partner_addrs":              {"a", "etcd3: null"},
 	}

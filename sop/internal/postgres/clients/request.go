@@ -73,6 +73,10 @@ func (c Client) patroniAccess(facts host.Facts) Access {
 		User:         i.Etcd.User,
 		Password:     i.Etcd.Password,
 		Opener:       i.opener(facts),
+		SkipsName:    i.Etcd.SkipsName || i.Etcd.SkipsVerification,
+	}
+	if i.Etcd.SkipsVerification { // the probe still verifies, with its own CA, because it sends a password
+		a.Request.CA = ""
 	}
 	if i.Unreadable != nil && !member.Denied(i.Unreadable.Error()) { // without root, the probe is anonymous
 		a.Unknown = i.Unreadable

@@ -44,18 +44,32 @@ func (r RESTAccess) CertSection() string {
 	return "ctl"
 }
 
-// DeniesChangesFrom reports whether the allowlist is known to exclude an address. What a name stands for is not known.
-func (r RESTAccess) DeniesChangesFrom(address string) bool {
-	from, err := netip.ParseAddr(address)
-	if err != nil || len(r.Allowlist) == 0 || r.AllowsMembers {
+// DeniesOwnHost reports whether the allowlist is known to exclude a request from the API's own host to an address
+// or a name. resolve returns the addresses of a name on that host, or none if they are not known.
+func (r RESTAccess) DeniesOwnHost(target string, resolve func(name string) []string) bool {
+	addressesOf := func(word string) (all []netip.Addr) {
+		for _, text := range append(resolve(word), word) {
+			if address, err := netip.ParseAddr(text); err == nil {
+				all = append(all, address)
+			}
+		}
+		return all
+	}
+	sources := addressesOf(target)
+	for i, source := range sources {
+		if source.Is4() && source.IsLoopback() { // Linux connects to 127.0.1.1 from there
+			sources[i] = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+		}
+	}
+	if len(sources) == 0 || len(r.Allowlist) == 0 || r.AllowsMembers {
 		return false
 	}
 	return !slices.ContainsFunc(r.Allowlist, func(entry string) bool {
 		if network, err := netip.ParsePrefix(entry); err == nil {
-			return network.Contains(from)
+			return slices.ContainsFunc(sources, network.Contains)
 		}
-		allowed, err := netip.ParseAddr(entry)
-		return err != nil || allowed == from
+		allowed := addressesOf(entry)
+		return len(allowed) == 0 || slices.ContainsFunc(sources, func(source netip.Addr) bool { return slices.Contains(allowed, source) })
 	})
 }
 

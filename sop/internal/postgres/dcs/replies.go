@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,7 +77,7 @@ type Cluster struct {
 // A Listed is one instance of a Cluster.
 type Listed struct {
 	Name     string
-	Role     string // leader, standby_leader, replica, sync_standby, quorum_standby
+	Role     string // leader, promoted, standby_leader, replica, sync_standby, quorum_standby
 	Host     string // PostgreSQL host; "" if not reported
 	Timeline int
 }
@@ -106,7 +107,7 @@ func ParseCluster(body []byte) (Cluster, error) {
 		if json.Unmarshal(m.Timeline, &l.Timeline) != nil || l.Timeline < 0 {
 			l.Timeline = 0
 		}
-		if l.Role == "leader" || l.Role == "standby_leader" || l.Role == "master" {
+		if slices.Contains([]string{"leader", "promoted", "standby_leader", "master"}, l.Role) {
 			if c.Leader != "" {
 				return Cluster{}, fmt.Errorf("%w: two leaders, %s and %s", ErrReply, c.Leader, l.Name)
 			}

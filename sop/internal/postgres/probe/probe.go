@@ -39,6 +39,8 @@ type Request struct {
 	// Anonymous is set if the client's certificate and login are unknown. The request is then
 	// made with the Prober's own certificate, and the client is at best not checked.
 	Anonymous bool
+	// SkipsName is set if the client accepts a member's certificate that is for another host.
+	SkipsName bool
 	// Opener must be allowed to read CA, Cert and Key. The Prober itself reads them as root.
 	Opener Opener
 }
@@ -63,7 +65,7 @@ func (r Request) LogsIn() bool { return r.User != "" && r.Password != "" && !r.A
 
 // Handshake returns the request's connection. It has no files if that is not known to use TLS.
 func (r Request) Handshake() host.Handshake {
-	if !r.UsesTLS() || r.CA == "" {
+	if !r.UsesTLS() || r.CA == "" || r.SkipsName {
 		return host.Handshake{Address: r.Address()}
 	}
 	return host.Handshake{Address: r.Address(), CA: r.CA, Cert: r.Cert, Key: r.Key}

@@ -142,7 +142,28 @@ func (p *Prober) tlsConfig(r Request, files map[string]host.File) (config *tls.C
 	if config.ServerName, _, err = net.SplitHostPort(r.Address()); r.API == GRPC {
 		config.NextProtos = []string{"h2"}
 	}
+	if r.SkipsName {
+		verifyOnlyIssuer(config)
+	}
 	return config, unknown, err
+}
+
+// verifyOnlyIssuer makes a configuration accept a certificate of its CAs, whichever host that is for.
+func verifyOnlyIssuer(config *tls.Config) {
+	config.InsecureSkipVerify = true
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, intermediate := range state.PeerCertificates[1:] {
+			options.Intermediates.AddCert(intermediate)
+		}
+		if config.Time != nil {
+			options.CurrentTime = config.Time()
+		}
+		if _, err := state.PeerCertificates[0].Verify(options); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+		}
+		return nil
+	}
 }
 
 func clientConfig(r Request, files map[string]host.File) (*tls.Config, error) {
