@@ -37,7 +37,7 @@ func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 	}
 	s := &session{Program: p, call: c}
 	if mark != "" {
-		err = s.readInventory(ctx)
+		err = s.readLabInventory(ctx)
 	} else {
 		err = s.useInventory(inv, "etcd")
 	}
@@ -72,6 +72,19 @@ func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 		"Check that the group postgres_cluster has every Patroni host, also those that are stopped.\n"+
 		"Then run: INVENTORY=FILE %sstatus\n", notes, dir, p.called())
 	return nil
+}
+
+// readLabInventory needs only the ways to reach the hosts, so the inventory may lack a group of members.
+func (s *session) readLabInventory(ctx context.Context) error {
+	inv, err := s.loadAllGroups(ctx)
+	if err != nil {
+		return err
+	}
+	group, err := inv.Choose(os.Getenv(envCluster))
+	if err != nil {
+		group = "all"
+	}
+	return s.useInventory(inv, group)
 }
 
 // inventoryOfOne returns an inventory of one host, as if it were in the working directory.

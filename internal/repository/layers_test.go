@@ -32,7 +32,7 @@ var layers = map[string]map[string][]string{
 		"observe":  {"statedir"}, "engine": {"procedure", "observe"}, "procedure": {"step", "journal", "snapshotfile"},
 		"target": {"procedure"}, "builder": {"observe", "target"}, "predict": {"builder", "engine"}, "remedy": {"predict"},
 		"diagnose": {"remedy"}, "report": {"diagnose"}, "metrics": {"report"}, "describe": {"report"}, "output": {"describe"},
-		"fake": {"output"}, "simulation": {"fake"}, "viewtest": {"view"},
+		"fake": {"output"}, "life": {"fake"}, "viewtest": {"view"},
 	},
 	"scenarios": {
 		"wording": nil, "moment": {"wording"}, "result": {"moment"}, "rig": {"result"}, "monitor": {"rig"},

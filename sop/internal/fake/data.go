@@ -50,14 +50,26 @@ func (s store) UpTo(revision int64) []ClientWrite {
 	return slices.DeleteFunc(slices.Clone(s.Writes), func(w ClientWrite) bool { return w.Revision > revision })
 }
 
-// database returns the store as a backend file.
-func (s store) database() ([]byte, error) {
+// patroniKeys returns the keys of Patroni and of a pause. They have no history, and so count as of the first revision.
+func (c *Cluster) patroniKeys() (all []*mvccpb.KeyValue) {
+	if c == nil {
+		return nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Keys)) {
+		if strings.HasPrefix(key, "/pg/") || strings.HasPrefix(key, view.PauseKeys) {
+			all = append(all, &mvccpb.KeyValue{Key: []byte(key), Value: c.Keys[key].Value, ModRevision: 1})
+		}
+	}
+	return all
+}
+
+// database returns the store as a backend file, which also has some keys of the first revision.
+func (s store) database(keys ...*mvccpb.KeyValue) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "backend")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	var keys []*mvccpb.KeyValue
 	last := int64(1)
 	for _, w := range s.Writes {
 		keys, last = append(keys, &mvccpb.KeyValue{Key: fmt.Appendf(nil, "/write/%d@%d;", w.Key, w.Revision), Value: []byte("x"), ModRevision: w.Revision}), w.Revision
@@ -95,7 +107,7 @@ func (n *Node) encode(w *world, name string) ([]byte, error) {
 	if n.Damaged {
 		return make([]byte, 32<<10), nil
 	}
-	database, err := n.Data.database()
+	database, err := n.Data.database(w.Clusters[n.Data.history].patroniKeys()...)
 	if c := w.Clusters[n.Data.history]; c != nil && err == nil {
 		return c.databaseWithAuth(database)
 	}

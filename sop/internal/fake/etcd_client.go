@@ -71,6 +71,7 @@ func (e *Client) call(ctx context.Context, what string, needs int, f func(c *Clu
 	if e.op.Dead.Load() {
 		return ErrKilled
 	}
+	e.op.WaitWhileSuspended()
 	e.op.EtcdRequests.Add(1)
 	if err := wait.Sleep(ctx, cmp.Or(e.op.EtcdLatency, latency)); err != nil {
 		return gone(ctx)
@@ -355,7 +356,7 @@ func (e *Client) Snapshot(ctx context.Context) (r io.ReadCloser, err error) {
 			}
 		}
 		if c.w.TracksData {
-			db, err := p.Data.database()
+			db, err := p.Data.database(c.patroniKeys()...)
 			if err != nil {
 				return err
 			}

@@ -137,6 +137,8 @@ type Operator struct {
 	// HostLatency and EtcdLatency are the time of one call. Zero means a millisecond.
 	HostLatency, EtcdLatency time.Duration
 	HostCalls, EtcdRequests  atomic.Int64
+
+	resumed atomic.Pointer[chan struct{}] // nil unless it has been suspended
 }
 
 // Operator creates a run that confirms every prompt.
@@ -223,6 +225,20 @@ func (op *Operator) DoCtx(ctx context.Context, p plan.Procedure) (engine.Result,
 		return res, cerr
 	}
 	return res, err
+}
+
+// Suspend makes all later calls of the run wait, as if its process were stopped.
+func (op *Operator) Suspend() (resume func()) {
+	resumed := make(chan struct{})
+	op.resumed.Store(&resumed)
+	return func() { close(resumed) }
+}
+
+// WaitWhileSuspended returns at once unless the run is suspended.
+func (op *Operator) WaitWhileSuspended() {
+	if resumed := op.resumed.Load(); resumed != nil {
+		<-*resumed
+	}
 }
 
 // KilledAt is the panic value of a killed run.
@@ -564,6 +580,9 @@ func BackendBytes(path string, n int, members map[string]string, index uint64, f
 			rev[8] = '_'
 			if n == len(first) && first[i].ModRevision != 0 {
 				binary.BigEndian.PutUint64(rev, uint64(first[i].ModRevision))
+			}
+			if n == len(first) && first[i].ModRevision == 1 { // several keys have it
+				binary.BigEndian.PutUint64(rev[9:], uint64(i))
 			}
 			value := []byte("value")
 			if i < len(first) {

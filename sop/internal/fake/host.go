@@ -44,6 +44,7 @@ func (h *Host) enter(ctx context.Context) error {
 	if h.Op.Dead.Load() {
 		return ErrKilled
 	}
+	h.Op.WaitWhileSuspended()
 	h.Op.HostCalls.Add(1)
 	if err := wait.Sleep(ctx, cmp.Or(h.Op.HostLatency, latency)); err != nil {
 		return fmt.Errorf("%w: %w", host.ErrUnreachable, err)

@@ -2,5 +2,5 @@
 
 package fake
 
-// DefaultSeeds is the number of seeds that TestSimulation runs.
+// DefaultSeeds is the number of incidents that package life draws.
 const DefaultSeeds = 20

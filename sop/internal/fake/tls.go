@@ -2,6 +2,7 @@ package fake
 
 import (
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -42,14 +43,16 @@ func (w *world) Handshake(c TLSParty, p *Process) string {
 // VerifyCertificates makes every handshake from now on check both sides.
 func (w *world) VerifyCertificates() { w.strict = true }
 
+var hashSeed = maphash.MakeSeed()
+
 // signedBy caches pki.SignedBy, which is slow and is called repeatedly with the same
 // arguments.
 func (w *world) signedBy(cert, authorities []byte) bool {
-	key := [2]string{string(cert), string(authorities)}
+	key := [2]uint64{maphash.Bytes(hashSeed, cert), maphash.Bytes(hashSeed, authorities)}
 	is, known := w.signed[key]
 	if !known {
 		if w.signed == nil {
-			w.signed = map[[2]string]bool{}
+			w.signed = map[[2]uint64]bool{}
 		}
 		is = pki.SignedBy(cert, authorities)
 		w.signed[key] = is
@@ -99,8 +102,9 @@ func (w *world) watchTrust() {
 			parties["Patroni on "+name] = TLSParty{Trust: m.File(ClientCA).Content, Cert: m.File(ClientCert).Content}
 		}
 	}
+	names := slices.Sorted(maps.Keys(w.Machines))
 	for _, who := range slices.Sorted(maps.Keys(parties)) {
-		for _, name := range slices.Sorted(maps.Keys(w.Machines)) {
+		for _, name := range names {
 			m := w.Machines[name]
 			if m.Proc == nil || !m.Proc.Ready {
 				continue
@@ -256,5 +260,9 @@ func (g *Rig) OldCert(ca *pki.CA) []byte {
 
 // HasExpiredCert reports whether new connections to the member on a host fail.
 func (m *Machine) HasExpiredCert() bool {
-	return time.Now().After(pki.NotAfter(m.File(config.ServerCertPath).Content))
+	file := config.ServerCertPath
+	if m.Proc != nil {
+		file = m.Proc.Conf.CertFile
+	}
+	return time.Now().After(pki.NotAfter(m.File(file).Content))
 }

@@ -52,7 +52,7 @@ type world struct {
 	strict  bool
 	clients map[string]TLSParty
 	CutOff  []string
-	signed  map[[2]string]bool // cache of signedBy, by certificate and CAs
+	signed  map[[2]uint64]bool // cache of signedBy, by the hashes of the certificate and the CAs
 
 	Transfer time.Duration // time for a learner's initial database copy
 	Swallows bool          // that copy already contains the learner's name

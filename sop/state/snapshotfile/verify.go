@@ -134,7 +134,7 @@ func ReadSnapshot(path string) (view.Saved, error) {
 // is no such reason.
 func CheckRestorable(saved view.Saved) error {
 	if saved.Revision == 0 {
-		return errors.New("it contains no keys")
+		return errors.New("it contains no keys: none was ever written with the v3 API, and a snapshot has no keys of the v2 API")
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -63,6 +64,9 @@ func skippedBackups(v view.View) []advice.Finding {
 		f.Severity = advice.SeverityInfo
 	}
 	f.Instruct("Find out what has happened to those files. The next backup that succeeds ends this finding.")
+	if at := slices.IndexFunc(skipped, func(b view.SkippedBackup) bool { return !b.IsGone }); at >= 0 && v.Linear {
+		f.Recommend(advice.Run(advice.TargetSnapshot, filepath.Dir(skipped[at].Path)+"/"))
+	}
 	return []advice.Finding{f}
 }
 

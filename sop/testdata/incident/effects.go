@@ -2,10 +2,13 @@ package incident
 
 import "slices"
 
+// AnyHost makes Affects ignore the hosts.
+const AnyHost = -1
+
 // Affects reports whether an event of one of some kinds names a host.
 func (in Incident) Affects(host int, kinds ...Kind) bool {
 	return slices.ContainsFunc(in.Events, func(e Event) bool {
-		return slices.Contains(kinds, e.Kind) && slices.Contains(e.Hosts, host)
+		return slices.Contains(kinds, e.Kind) && (host == AnyHost || slices.Contains(e.Hosts, host))
 	})
 }
 

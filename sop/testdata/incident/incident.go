@@ -7,8 +7,12 @@ package incident
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
+
+	"github.com/etcdrill/etcdrill/sop/target"
 )
 
 // An Incident is a cluster and what happens to it. Clients write before each event and after the
@@ -26,6 +30,18 @@ type Cluster struct {
 	New     bool // the members have initial-cluster-state new and their first token; otherwise existing
 	Root    bool // status is run with -sudo from the start
 	Records bool // the admin host has records of the cluster
+
+	// Only the fakes build the following.
+
+	Auth         bool // enableAuth has run
+	AuthByHand   bool // all clients share one user, and no host has root's password
+	Patroni      bool
+	Shared       bool // Patroni runs on the hosts of the first two members
+	TwoDatabases bool
+	Unlisted     bool // the inventory lacks the database hosts
+	// Installer, unless zero, selects a site with TLS that another tool has built, with its own paths, owners and
+	// settings. It has three members and a Patroni.
+	Installer int
 }
 
 // A Layout is the form of the members' configuration. All but Pigsty have other paths.
@@ -42,14 +58,41 @@ const (
 // An Event is a procedure or a kind of damage.
 type Event struct {
 	Kind  Kind
-	Hosts []int // sorted; empty for a procedure without arguments
-	Kill  int   // the kill point at which a procedure is killed; 0 for none
+	Hosts []int    // empty for a procedure without any
+	Words []string // further arguments and options
+	Way
+}
+
+// A Way is how a procedure is run.
+type Way struct {
+	Kill int // the kill point at which it is killed; 0 for none
+	// Suspend is the kill point at which it sleeps, until another admin host has run a command; 0 for none.
+	Suspend        int
+	InRunbook      bool
+	FromSecondHost bool // which has the same inventory and keys, and its own records
+}
+
+// Arguments returns the words after the name of a procedure's target. spare is the host that is added by default.
+func (e Event) Arguments(hostName func(number int) string, spare int) []string {
+	var names []string
+	for _, number := range e.Hosts {
+		names = append(names, hostName(number))
+	}
+	switch {
+	case e.Kind == AddMember && len(names) == 0, e.Kind == ReplaceMember && len(names) == 1:
+		names = append(names, hostName(spare))
+	case e.Kind == MoveLeader:
+		names = []string{"-to=" + names[0]}
+	case e.Kind != ReplaceMember && len(names) > 0:
+		names = []string{strings.Join(names, ",")}
+	}
+	return append(names, e.Words...)
 }
 
 // A Kind names an event.
 type Kind string
 
-// Procedures, named as their targets. They are run without waivers.
+// Each procedure is an event, named as its target. It is run without waivers. These are those of incidents.
 const (
 	AddMember     Kind = "addMember" // of the spare
 	RemoveMember  Kind = "removeMember"
@@ -90,13 +133,36 @@ const (
 	Readdress  Kind = "readdress"   // the host gets the spare's address, in the inventory too
 )
 
+// The other events of a life.
+const (
+	Status       Kind = "status"        // the administrator follows its advice, until it passes
+	Again        Kind = "again"         // the last procedure is run again, to its end
+	Set          Kind = "set"           // variables of the inventory, as NAME=VALUE
+	List         Kind = "list"          // add the host to the inventory
+	Revert       Kind = "revert"        // take the inventory from before the last set or list
+	Days         Kind = "days"          // two days pass
+	PowerCut     Kind = "power-cut"     // etcd and PostgreSQL stop, and the replicas lack rows; only Patroni starts
+	FillUp       Kind = "fill-up"       // the database reaches its quota
+	DamageBackup Kind = "damage-backup" // the newest file in Backups is cut short
+)
+
 // IsProcedure reports whether etcdrill itself runs the event.
-func (k Kind) IsProcedure() bool {
-	switch k {
-	case AddMember, RemoveMember, ReplaceMember, StartMember, StopMember, MoveLeader, ForgetHost, Restart, Snapshot:
-		return true
+func (k Kind) IsProcedure() bool { return procedures()[k] }
+
+var procedures = sync.OnceValue(func() map[Kind]bool {
+	all := map[Kind]bool{}
+	for _, t := range target.All() {
+		all[Kind(t.Name)] = t.IsProcedure()
 	}
-	return false
+	return all
+})
+
+// IsOfIncidents reports whether Draw or DrawIdentity can return the event.
+func (k Kind) IsOfIncidents() bool {
+	if k.IsProcedure() {
+		return slices.Contains([]Kind{AddMember, RemoveMember, ReplaceMember, StartMember, StopMember, MoveLeader, ForgetHost, Restart, Snapshot}, k)
+	}
+	return !slices.Contains([]Kind{Status, Again, Set, List, Revert, Days, PowerCut, FillUp, DamageBackup}, k)
 }
 
 // String returns the form that Parse reads, such as "3 env new root; addMember @7; wipe 0 2".
@@ -107,25 +173,70 @@ func (in Incident) String() string {
 			s += " " + optionNames[i]
 		}
 	}
+	if in.Installer > 0 {
+		s += installerWord + strconv.Itoa(in.Installer)
+	}
 	for _, e := range in.Events {
 		s += "; " + e.String()
 	}
 	return s
 }
 
-var optionNames = []string{"new", "root", "records"}
+const installerWord = " installer="
 
-func (c *Cluster) options() []*bool { return []*bool{&c.New, &c.Root, &c.Records} }
+var optionNames = []string{"new", "root", "records", "auth", "auth-by-hand", "patroni", "shared", "two-databases", "unlisted"}
+
+func (c *Cluster) options() []*bool {
+	return []*bool{&c.New, &c.Root, &c.Records, &c.Auth, &c.AuthByHand, &c.Patroni, &c.Shared, &c.TwoDatabases, &c.Unlisted}
+}
 
 func (e Event) String() string {
-	s := string(e.Kind)
+	words := []string{string(e.Kind)}
 	for _, h := range e.Hosts {
-		s += " " + strconv.Itoa(h)
+		words = append(words, strconv.Itoa(h))
 	}
-	if e.Kill > 0 {
-		s += " @" + strconv.Itoa(e.Kill)
+	return strings.Join(append(words, e.Words...), " ") + e.Way.String()
+}
+
+// String begins with a space, unless it is empty.
+func (w Way) String() (s string) {
+	if w.Kill > 0 {
+		s += " @" + strconv.Itoa(w.Kill)
+	}
+	if w.Suspend > 0 {
+		s += " ~" + strconv.Itoa(w.Suspend)
+	}
+	if w.InRunbook {
+		s += " +runbook"
+	}
+	if w.FromSecondHost {
+		s += " +second"
 	}
 	return s
+}
+
+// parseEvent leaves a bad number as zero. Parse finds that by writing the result again.
+func parseEvent(text string) Event {
+	words := strings.Split(text, " ")
+	e := Event{Kind: Kind(words[0])}
+	for _, word := range words[1:] {
+		number, err := strconv.Atoi(strings.TrimLeft(word, "@~"))
+		switch {
+		case strings.HasPrefix(word, "@"):
+			e.Kill = number
+		case strings.HasPrefix(word, "~"):
+			e.Suspend = number
+		case word == "+runbook":
+			e.InRunbook = true
+		case word == "+second":
+			e.FromSecondHost = true
+		case err == nil:
+			e.Hosts = append(e.Hosts, number)
+		case e.Kind.IsProcedure() || e.Kind == Set:
+			e.Words = append(e.Words, word)
+		}
+	}
+	return e
 }
 
 // Parse reads what String has written.
@@ -134,20 +245,13 @@ func Parse(text string) (Incident, error) {
 	parts := strings.Split(text, "; ")
 	_, err := fmt.Sscan(parts[0], &in.Members, &in.Layout)
 	for i, on := range in.options() {
-		*on = strings.Contains(parts[0], " "+optionNames[i])
+		*on = slices.Contains(strings.Fields(parts[0]), optionNames[i])
+	}
+	if _, number, isGiven := strings.Cut(parts[0], installerWord); isGiven {
+		in.Installer, _ = strconv.Atoi(number)
 	}
 	for _, part := range parts[1:] {
-		words := strings.Split(part, " ")
-		e := Event{Kind: Kind(words[0])}
-		for _, w := range words[1:] {
-			digits, kill := strings.CutPrefix(w, "@")
-			if n, _ := strconv.Atoi(digits); kill { // the comparison below finds a bad number
-				e.Kill = n
-			} else {
-				e.Hosts = append(e.Hosts, n)
-			}
-		}
-		in.Events = append(in.Events, e)
+		in.Events = append(in.Events, parseEvent(part))
 	}
 	if err != nil || in.String() != text {
 		return Incident{}, fmt.Errorf("%q is not an incident; write it like %q", text, Draw(1))

@@ -244,13 +244,20 @@ func (c Cluster) mayReplaceDataDir(in Installation, facts host.Facts) bool {
 	return c.Mode.replacesMembers() || (c.Mode == Relocate && isLost)
 }
 
+// hasMovedSinceCopy reports whether only a kept copy describes the member, and its data has gone to the
+// inventory's directory since. That copy is made before a change, such as that very move.
+func (n *node) hasMovedSinceCopy() bool {
+	r := n.Reading
+	return r.Origin == FromCopies && len(r.OtherMembers) == 0 && !r.HasData(n.Facts) && n.Declared.HasData(n.Facts)
+}
+
 // adopt takes over all that a host shows.
 func (c Cluster) adopt(n *node) {
 	r := n.Reading.Installation
 	if c.showsStrayData(n) {
 		r.DataDir, r.WALDir = "", ""
 	}
-	if n.Spec.IsSet(varname.Data) && c.mayReplaceDataDir(r, n.Facts) {
+	if n.Spec.IsSet(varname.Data) && (c.mayReplaceDataDir(r, n.Facts) || n.hasMovedSinceCopy()) {
 		r.Template = r.Template.rewritten(nil, nil, substitution{{r.DataDir, n.Declared.DataDir}})
 		r.DataDir = n.Declared.DataDir
 	}

@@ -1,4 +1,4 @@
-package sitekept
+package life_test
 
 import (
 	"os"
@@ -18,9 +18,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
-// These tests are about what the generated tasks do not reach: interruptions, overrides and refusals.
+// These tests are about what no life requires: that a rebuild gives certain refusals, and follows an override.
 
-func onSite(t *testing.T, s site, f func(g *fake.Rig)) {
+func run(g *fake.Rig, p plan.Procedure) {
+	g.T.Helper()
+	g.MustAs(g.AsRoot(), p)
+	g.Settle()
+}
+
+func rebuild(g *fake.Rig) procedure.CreateCluster {
+	p := g.Create()
+	p.Clean = new(true)
+	return p
+}
+
+func onSite(t *testing.T, s installation, f func(g *fake.Rig)) {
 	t.Helper()
 	t.Parallel()
 	fake.InFakeTime(t, len(members), func(g *fake.Rig) {
@@ -30,47 +42,22 @@ func onSite(t *testing.T, s site, f func(g *fake.Rig)) {
 }
 
 // pigstySite has Pigsty's layout, and a key that only etcd reads.
-func pigstySite(check clientCheck, logins bool) site {
+func pigstySite(check clientCheck, logins bool) installation {
 	s := generate(0)
 	s.Check, s.Logins = check, logins
 	s.Key = access{"etcd", "etcd", 0o600}
 	return s
 }
 
-func TestAnInterruptedRebuildKeepsItToo(t *testing.T) {
-	testenv.Slow(t)
-	s := pigstySite(noCertificate, true)
-	s.OwnTuning = map[string]string{"log-level": "debug"}
-	for _, step := range []plan.StepID{plan.StepRemoveConfig, plan.StepForgetClusterID, plan.StepWriteConfig, plan.StepSetStateExisting} {
-		t.Run(string(step), func(t *testing.T) {
-			killed := task{do: func(g *fake.Rig) {
-				first := g.AsRoot()
-				first.On = func(r journal.Record) {
-					if r.StepID == step && r.State == journal.Answered {
-						first.Dead.Store(true)
-					}
-				}
-				_, err := first.Do(rebuild(g))
-				require.ErrorIs(g.T, err, fake.ErrKilled)
-				time.Sleep(time.Minute)
-				again, _ := procedure.ResumeCreate(rebuild(g), first.Site.StateDir().History(), time.Now())
-				run(g, again)
-			}}
-			onSite(t, s, func(g *fake.Rig) { killed.check(g, s) })
-		})
-	}
-}
-
 func TestTheInventoryOverridesInARebuild(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, pigstySite(ownCA, false), func(g *fake.Rig) {
-		want := settingsOf(g, members)
+		want, _ := settingsOn(g.World.Machines[members[0]])
+		want["election-timeout"] = "4000"
 		g.Ask("etcd_election_timeout: 4000")
 		run(g, rebuild(g))
-		for _, values := range want {
-			values[plan.ElectionSetting] = "4000"
-		}
-		require.Equal(g.T, want, settingsOf(g, members))
+		got, _ := settingsOn(g.World.Machines[members[0]])
+		require.Equal(g.T, want, got)
 	})
 }
 
@@ -177,11 +164,13 @@ func TestARebuildInPigstysLayoutAdmitsTheSameCallers(t *testing.T) {
 	s := pigstySite(twoCAs, false)
 	s.Layout = layouts[1]
 	onSite(t, s, func(g *fake.Rig) {
-		admitted := admittedBy(g, members[0])
+		lived := &life{Rig: g, installed: &s}
+		admitted := lived.admittedCallers()
+		require.Len(g.T, admitted, 2)
 		g.Write(fake.WithPostgres(len(members), nil, map[string][]string{"pg-test": s.postgresHosts()}))
 		run(g, rebuild(g))
 		require.Equal(g.T, config.CAPath, g.Conf(members[0]).CAFile)
-		require.Equal(g.T, admitted, admittedBy(g, members[0]))
+		require.Equal(g.T, admitted, lived.admittedCallers())
 	})
 }
 

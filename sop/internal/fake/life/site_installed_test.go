@@ -1,4 +1,4 @@
-package sitekept
+package life_test
 
 import (
 	"fmt"
@@ -54,8 +54,8 @@ const (
 
 const sharedGroup = "tls"
 
-// A site is what a seed decides.
-type site struct {
+// An installation is what the number of an installer decides.
+type installation struct {
 	Layout   layout
 	Check    clientCheck
 	Logins   bool
@@ -70,16 +70,16 @@ type site struct {
 }
 
 // sharesKey reports whether Patroni and PostgreSQL use the members' certificates.
-func (s site) sharesKey() bool { return s.Key.Group == sharedGroup }
+func (s installation) sharesKey() bool { return s.Key.Group == sharedGroup }
 
 func pick[T access | string | bool](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 // generate takes the layout and the check in turn, so that three seeds have each of them, and nine each pair.
-func generate(seed int) site {
+func generate(seed int) installation {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	checks := []clientCheck{noCertificate, ownCA, twoCAs}
 	shared := access{"root", sharedGroup, 0o640}
-	s := site{
+	s := installation{
 		Layout:   layouts[seed%len(layouts)],
 		Check:    checks[(seed+seed/len(layouts))%len(checks)],
 		Logins:   pick(r, false, true),
@@ -117,15 +117,15 @@ const (
 	callerOtherCert = "/home/app/other.crt"
 )
 
-// A builder installs a site on the fake hosts.
-type builder struct {
-	site
+// A installer installs a site on the fake hosts.
+type installer struct {
+	installation
 	*fake.Rig
 	ca, otherCA *pki.CA
 }
 
-func (s site) build(g *fake.Rig) {
-	b := builder{site: s, Rig: g, ca: fake.NewCA(g, "site")}
+func (s installation) build(g *fake.Rig) {
+	b := installer{installation: s, Rig: g, ca: fake.NewCA(g, "site")}
 	var err error
 	b.otherCA, err = pki.NewCANamed(rand.NewChaCha8([32]byte{1}), time.Now(), "applications")
 	require.NoError(g.T, err)
@@ -156,7 +156,7 @@ func (s site) build(g *fake.Rig) {
 	require.Empty(g.T, g.LockedOutClients())
 }
 
-func (b builder) issue(ca *pki.CA, name, address string) pki.Pair {
+func (b installer) issue(ca *pki.CA, name, address string) pki.Pair {
 	var seed [32]byte
 	copy(seed[:], name+address)
 	pair, err := ca.Issue(rand.NewChaCha8(seed), time.Now(), pki.Leaf{Name: name, Host: address})
@@ -172,7 +172,7 @@ func memberName(address string) string {
 	return fmt.Sprint("etcd-", 1+slices.Index(fake.Hosts, address))
 }
 
-func (b builder) installMember(m *fake.Machine) {
+func (b installer) installMember(m *fake.Machine) {
 	l := b.Layout
 	m.Mkdir(l.TLSDir, b.TLSDir.Owner, b.TLSDir.Group, b.TLSDir.Mode)
 	m.Mkdir(config.DefaultDataDir, b.DataDir.Owner, b.DataDir.Group, b.DataDir.Mode)
@@ -189,7 +189,7 @@ func (b builder) installMember(m *fake.Machine) {
 		lay(m, path.Join(l.TLSDir, "peer.crt"), b.Cert, peer.CertPEM)
 		lay(m, path.Join(l.TLSDir, "peer.key"), b.Key, peer.KeyPEM)
 	}
-	lay(m, l.Conf, b.site.Conf, b.confOf(m.Name))
+	lay(m, l.Conf, b.installation.Conf, b.confOf(m.Name))
 	unit := "[Service]\nType=notify\nUser=etcd\n" + l.Start + "\n" + b.UnitLine +
 		"\nRestart=on-failure\n\n[Install]\nWantedBy=multi-user.target\n"
 	lay(m, config.UnitPath, b.Unit, []byte(unit))
@@ -202,7 +202,7 @@ func (b builder) installMember(m *fake.Machine) {
 		host.Systemctl{Verb: host.Start, Unit: config.UnitName, NoBlock: true})
 }
 
-func (b builder) confOf(address string) []byte {
+func (b installer) confOf(address string) []byte {
 	var peers []string
 	for _, name := range members {
 		peers = append(peers, memberName(name)+"=https://"+name+":2380")
@@ -235,12 +235,12 @@ func (b builder) confOf(address string) []byte {
 	if config.FormOf(l.Conf) == config.Env {
 		return []byte(variables("ETCD_", values) + variables("ETCD_", client) + variables("ETCD_PEER_", peer))
 	}
-	return []byte(yaml("", values) +
-		"client-transport-security:\n" + yaml("  ", client) +
-		"peer-transport-security:\n" + yaml("  ", peer))
+	return []byte(yamlLines("", values) +
+		"client-transport-security:\n" + yamlLines("  ", client) +
+		"peer-transport-security:\n" + yamlLines("  ", peer))
 }
 
-func yaml(indent string, values map[string]string) (text string) {
+func yamlLines(indent string, values map[string]string) (text string) {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		text += indent + key + ": " + values[key] + "\n"
 	}
@@ -255,14 +255,14 @@ func variables(prefix string, values map[string]string) (text string) {
 }
 
 // postgresHosts returns the hosts of Patroni, the primary first.
-func (s site) postgresHosts() []string {
+func (s installation) postgresHosts() []string {
 	if s.sharesKey() {
 		return members
 	}
 	return fake.PgHosts
 }
 
-func (b builder) installClients() {
+func (b installer) installClients() {
 	b.Postgres("pg-test", fake.VIP, b.postgresHosts()...)
 	for _, name := range b.postgresHosts() {
 		m, own := b.World.Machines[name], access{"postgres", "postgres", 0o600}

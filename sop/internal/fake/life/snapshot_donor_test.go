@@ -1,4 +1,4 @@
-package simulation_test
+package life_test
 
 import (
 	"errors"
@@ -49,11 +49,11 @@ func savedFrom(g *fake.Rig, name string) view.Saved {
 }
 
 // afterLostWrites runs f after an incident in which the database on the second host has lost a write.
-func afterLostWrites(t *testing.T, text string, f func(s *simulation)) {
+func afterLostWrites(t *testing.T, text string, f func(s *life)) {
 	in, err := incident.Parse(text)
 	require.NoError(t, err)
 	fake.InFakeTime(t, in.Members, func(g *fake.Rig) {
-		s := &simulation{Incident: in, Rig: g}
+		s := &life{Incident: in, Rig: g}
 		s.build()
 		s.clientsWrite() // so that a key is left
 		for _, e := range in.Events {
@@ -77,7 +77,7 @@ func TestSurvivorsAvoidAMemberThatLostWrites(t *testing.T) {
 		"all hosts are left": "3 pigsty root records; lose-writes 1; lose-writes 0; stop 0 1 2",
 	} {
 		t.Run(name, func(t *testing.T) {
-			afterLostWrites(t, text, func(s *simulation) {
+			afterLostWrites(t, text, func(s *life) {
 				s.Waive = append(s.Waive, "data-quorum")
 				s.Must(s.Survivors(time.Now()))
 				require.Equal(s.T, s.keysOn(s.inSight), keysInFile(s.File()))
@@ -88,7 +88,7 @@ func TestSurvivorsAvoidAMemberThatLostWrites(t *testing.T) {
 
 func TestSurvivorsNeedAWaiverToFallBackToLostWrites(t *testing.T) {
 	testenv.Slow(t)
-	afterLostWrites(t, "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 1 4", func(s *simulation) {
+	afterLostWrites(t, "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 1 4", func(s *life) {
 		s.World.Hazards = func(where, what string) fake.Fault {
 			if where == fake.Hosts[4] && strings.HasPrefix(what, "bring a copy") {
 				return fake.Fault{Err: errors.New("panic: invalid database")}

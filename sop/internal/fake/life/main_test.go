@@ -1,4 +1,4 @@
-package simulation_test
+package life_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package simulation_test
+package life_test
 
 import (
 	"os"
@@ -15,7 +15,7 @@ import (
 )
 
 // installAgain undoes the incident's cluster, and starts its hosts as if it had never existed.
-func (s *simulation) installAgain(mistake func(*fake.Machine)) {
+func (s *life) installAgain(mistake func(*fake.Machine)) {
 	var all []*fake.Machine
 	for _, name := range s.listed() {
 		all = append(all, s.World.Machines[name])
@@ -30,16 +30,16 @@ func (s *simulation) installAgain(mistake func(*fake.Machine)) {
 	s.systemctl(host.Start, all...)
 }
 
-var memberName = regexp.MustCompile(`(node|etcd-)\d\b`)
+var namePattern = regexp.MustCompile(`(node|etcd-)\d\b`)
 
-func (s *simulation) giveSharedName(m *fake.Machine) {
+func (s *life) giveSharedName(m *fake.Machine) {
 	conf := m.Files[s.World.ConfPath]
-	conf.Content = memberName.ReplaceAll(conf.Content, []byte("vm"))
+	conf.Content = namePattern.ReplaceAll(conf.Content, []byte("vm"))
 	m.Reload()
 }
 
 // moveToSpare gives a host another address. Its files still have the old one.
-func (s *simulation) moveToSpare(m *fake.Machine) {
+func (s *life) moveToSpare(m *fake.Machine) {
 	spare := s.World.Machines[fake.Hosts[s.Members]]
 	m.PowerOff()
 	spare.Files, m.Files = m.Files, spare.Files
@@ -47,11 +47,6 @@ func (s *simulation) moveToSpare(m *fake.Machine) {
 	s.Write(strings.ReplaceAll(s.Read(), m.Name, spare.Name))
 	s.systemctl(host.Enable, spare)
 	s.systemctl(host.Start, spare)
-}
-
-func TestSimulationOfIdentities(t *testing.T) {
-	testenv.Slow(t)
-	simulateSeeds(t, incident.DrawIdentity, *simSeeds/10)
 }
 
 func TestVoterThatNeverStartedIsNotCalledLost(t *testing.T) {

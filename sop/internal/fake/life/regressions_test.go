@@ -1,9 +1,6 @@
-package simulation_test
+package life_test
 
 import (
-	"flag"
-	"fmt"
-	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -17,117 +14,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// The simulation builds the cluster of an incident on the fakes, applies its events
-// (events_test.go) and follows status (admin_test.go), under an oracle (oracle_test.go).
-
-var (
-	simFirst    = flag.Uint64("sim.seed", 1, "first seed of the simulation")
-	simSeeds    = flag.Uint64("sim.seeds", fake.DefaultSeeds, "number of seeds of the simulation")
-	simFailures = flag.Int("sim.failures", 3, "stop the simulation after this many failures")
-	simShrink   = flag.Bool("sim.shrink", true, "shrink the incidents that fail")
-	simIncident = flag.String("sim.incident", "", "simulate only this incident, and log its transcript")
-)
-
-// A simulation is one run of an incident.
-type simulation struct {
-	*fake.Rig
-	incident.Incident
-	rulesOff view.DataRuleSet
-	choice   int // which of several choices the administrator makes, modulo their number
-
-	dataDir    string
-	backup     string                // the last snapshot that an event has saved
-	replaced   string                // the host whose member an event has replaced
-	deleted    map[string]*fake.Node // configuration files, by host
-	skipped    bool                  // a host was skipped, and reloadConfig has not run since
-	written    int                   // the number of acknowledged writes
-	owed       keySet                // the writes that status had in sight; after a restore, those in the backup too
-	givenUp    keySet                // the writes whose loss was announced
-	rescued    keySet                // the writes in the snapshots that remedies have saved
-	crashed    []string              // the hosts on which an advised start has revealed a fault
-	transcript string
-	failure    *violation // the first
-}
-
-type violation struct {
-	demand demand
-	detail string
-}
-
-func (s *simulation) logf(format string, args ...any) {
-	s.transcript += strings.ReplaceAll(fmt.Sprintf(format, args...), s.Dir+"/", "") + "\n"
-}
-
-func (s *simulation) violates(d demand, format string, args ...any) {
-	if s.failure == nil {
-		s.failure = &violation{d, fmt.Sprintf(format, args...)}
-	}
-}
-
-func simulate(t *testing.T, in incident.Incident, off view.DataRuleSet) *simulation {
-	return simulateChoice(t, in, off, int(crc32.ChecksumIEEE([]byte(in.String()))%60))
-}
-
-func simulateChoice(t *testing.T, in incident.Incident, off view.DataRuleSet, choice int) *simulation {
-	s := &simulation{Incident: in, rulesOff: off, choice: choice, deleted: map[string]*fake.Node{}}
-	fake.InFakeTime(t, in.Members, func(g *fake.Rig) {
-		s.Rig = g
-		s.build()
-		for _, e := range in.Events {
-			if e.Kind.IsProcedure() {
-				s.procedure(e)
-			} else {
-				s.damage(e)
-			}
-			s.clientsWrite()
-		}
-		s.follow()
-	})
-	return s
-}
-
-func simulateText(t *testing.T, text string, off view.DataRuleSet) *simulation {
-	in, err := incident.Parse(text)
-	require.NoError(t, err)
-	return simulate(t, in, off)
-}
-
-func TestSimulation(t *testing.T) {
-	if *simIncident != "" {
-		s := simulateText(t, *simIncident, 0)
-		t.Log("\n" + s.transcript)
-		require.Nil(t, s.failure)
-		return
-	}
-	testenv.Slow(t)
-	simulateSeeds(t, incident.Draw, *simSeeds)
-}
-
-func simulateSeeds(t *testing.T, draw func(seed uint64) incident.Incident, count uint64) {
-	failures := 0
-	for seed := *simFirst; seed < *simFirst+count && failures < *simFailures; seed++ {
-		in := draw(seed)
-		s := simulate(t, in, 0)
-		if s.failure == nil {
-			continue
-		}
-		if failures++; *simShrink {
-			in = incident.Shrink(in, func(simpler incident.Incident) bool {
-				again := simulate(t, simpler, 0)
-				if again.failure != nil && again.failure.demand == s.failure.demand {
-					s = again
-				}
-				return s == again
-			})
-		}
-		t.Errorf("seed %d: %s: %s: -sim.incident='%s'\n%s", seed, s.failure.demand, s.failure.detail, in, s.transcript)
-	}
-}
-
 // Each of these has failed once.
-func TestSimulationRegressions(t *testing.T) {
+func TestLifeRegressions(t *testing.T) {
 	testenv.Slow(t)
 	for name, text := range map[string]string{
+		"a kept copy is older than a move":      "3 pigsty root records; set etcd_data=/srv/etcd; apply; delete-config 1",
+		"a damaged backup has a remedy":         "3 pigsty root records; snapshot backups/; damage-backup",
 		"a learner beside a hidden voter":       "1 pigsty root records; addMember @60; snapshot; hide 0; forgetHost",
 		"a hidden majority starts in a remedy":  "3 pigsty new root records; hide 0 2; reinstall 0 2",
 		"a forced member and a hidden quorum":   "5 pigsty root records; force-new-cluster 0; stop 1; hide 2 3 4",
@@ -208,7 +100,7 @@ func TestSimulationRegressions(t *testing.T) {
 }
 
 // Each of these seeds has failed once. Where status offers two copies of the data, both must work.
-func TestSimulationRegressionSeeds(t *testing.T) {
+func TestLifeRegressionSeeds(t *testing.T) {
 	testenv.Slow(t)
 	for _, seed := range []uint64{12000524, 12001127, 13000285} {
 		for choice := range 2 {
@@ -225,7 +117,7 @@ func TestVoterWithANewLogDoesNotCountForTheQuorum(t *testing.T) {
 	for _, last := range []string{"", "; stop 1"} {
 		in, err := incident.Parse("3 pigsty new root; member-remove 0; wipe 2; reinstall 1" + last)
 		require.NoError(t, err)
-		afterDamage(t, "3 pigsty new root", func(s *simulation) {
+		afterDamage(t, "3 pigsty new root", func(s *life) {
 			files := s.World.Machines[fake.Hosts[1]].Files
 			founding := *files[s.World.ConfPath]
 			s.procedure(incident.Event{Kind: incident.AddMember})
@@ -246,13 +138,13 @@ func TestChoiceOfDataNamesWhatIsNotSetAside(t *testing.T) {
 	require.Contains(t, strings.Join(strings.Fields(s.transcript), " "), "set aside, except what "+fake.Hosts[0]+" has only in memory")
 }
 
-func TestSimulationFinishesAnInterruptedReplacement(t *testing.T) {
+func TestLifeFinishesAnInterruptedReplacement(t *testing.T) {
 	s := simulateText(t, "3 pigsty root records; stop 2; replaceMember 2 @30", 0)
 	require.Nil(t, s.failure, s.transcript)
 	require.Contains(t, s.transcript, "$ removeMember "+fake.Hosts[2])
 }
 
-func TestSimulationFailsWithoutEachRule(t *testing.T) {
+func TestLifeFailsWithoutEachRule(t *testing.T) {
 	testenv.Slow(t)
 	for _, tc := range []struct {
 		off      view.DataRuleSet
@@ -273,7 +165,7 @@ func TestSimulationFailsWithoutEachRule(t *testing.T) {
 	}
 }
 
-func TestSimulationShrinksAnIncident(t *testing.T) {
+func TestLifeShrinksAnIncident(t *testing.T) {
 	in, err := incident.Parse("5 env new; addMember @9; wipe 0 1 4; hide 3")
 	require.NoError(t, err)
 	in = incident.Shrink(in, func(in incident.Incident) bool { return strings.Contains(in.String(), "wipe 0 1") })

@@ -1,4 +1,4 @@
-package simulation_test
+package life_test
 
 import (
 	"errors"
@@ -20,11 +20,11 @@ import (
 // These tests give the oracle wrong results, each beside a right one.
 
 // afterDamage runs f after the damage of an incident.
-func afterDamage(t *testing.T, text string, f func(s *simulation)) {
+func afterDamage(t *testing.T, text string, f func(s *life)) {
 	in, err := incident.Parse(text)
 	require.NoError(t, err)
 	fake.InFakeTime(t, in.Members, func(g *fake.Rig) {
-		s := &simulation{Rig: g, Incident: in}
+		s := newLife(g, in)
 		s.build()
 		for _, e := range in.Events {
 			s.damage(e)
@@ -35,7 +35,7 @@ func afterDamage(t *testing.T, text string, f func(s *simulation)) {
 }
 
 func TestOracleExcusesOnlyWhatTheIncidentExplains(t *testing.T) {
-	afterDamage(t, "3 env; rot-wal 0; stop 0 1", func(s *simulation) {
+	afterDamage(t, "3 env; rot-wal 0; stop 0 1", func(s *life) {
 		damaged, intact := fake.Hosts[0], fake.Hosts[1]
 		start, noRoot := advice.Run(advice.TargetStartMember, damaged+","+intact), unknownToStatus{data: true}
 		exits := func(h string) error { return fmt.Errorf("wait: %w", &guard.CrashLoop{Host: h}) }
@@ -56,7 +56,7 @@ func TestOracleExcusesOnlyWhatTheIncidentExplains(t *testing.T) {
 
 func TestOracleAllowsOnlyTheAnnouncedLoss(t *testing.T) {
 	only, other := fake.Hosts[0], fake.Hosts[1]
-	afterDamage(t, "2 env root", func(s *simulation) {
+	afterDamage(t, "2 env root", func(s *life) {
 		before := s.holdings()
 		before.keys[only] |= 1 << s.written // a write that the command has destroyed
 		s.written++
@@ -79,7 +79,7 @@ func TestOracleAllowsOnlyTheAnnouncedLoss(t *testing.T) {
 }
 
 func TestOracleRejectsACriticalFindingForAHarmlessFault(t *testing.T) {
-	afterDamage(t, "1 env root", func(s *simulation) {
+	afterDamage(t, "1 env root", func(s *life) {
 		s.skipped = true
 		s.judgeStatus([]diagnose.Diagnosed{{Finding: advice.Finding{Severity: advice.SeverityWarning}}})
 		require.Nil(s.T, s.failure)

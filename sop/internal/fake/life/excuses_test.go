@@ -1,4 +1,4 @@
-package simulation_test
+package life_test
 
 import (
 	"errors"
@@ -23,7 +23,7 @@ type unknownToStatus struct {
 }
 
 // excuses reports whether the incident justifies the error of an advised command.
-func (s *simulation) excuses(a advice.Command, err error, unknown unknownToStatus) bool {
+func (s *life) excuses(a advice.Command, err error, unknown unknownToStatus) bool {
 	if r, refused := errors.AsType[*plan.Refusal](err); refused {
 		return s.excusesRefusal(r, unknown)
 	}
@@ -36,7 +36,7 @@ func (s *simulation) excuses(a advice.Command, err error, unknown unknownToStatu
 	return s.MayCrash(slices.Index(fake.Hosts, f.Host))
 }
 
-func (s *simulation) excusesRefusal(r *plan.Refusal, unknown unknownToStatus) bool {
+func (s *life) excusesRefusal(r *plan.Refusal, unknown unknownToStatus) bool {
 	anyDataIsFaulty := unknown.data && slices.ContainsFunc(s.listed(), s.dataIsFaulty)
 	switch r.Safeguard {
 	case "member-data", "own-data":
@@ -56,12 +56,12 @@ func (s *simulation) excusesRefusal(r *plan.Refusal, unknown unknownToStatus) bo
 }
 
 // hidesDeletedConfig reports whether only root can see that the configuration on a host was deleted.
-func (s *simulation) hidesDeletedConfig(host string) bool {
+func (s *life) hidesDeletedConfig(host string) bool {
 	return s.deleted[host] != nil && s.World.Machines[host].Files[path.Dir(s.World.ConfPath)].Mode&0o001 == 0
 }
 
 // dataIsFaulty reports whether a host may lack the intact data of a current member.
-func (s *simulation) dataIsFaulty(host string) bool {
+func (s *life) dataIsFaulty(host string) bool {
 	n := slices.Index(fake.Hosts, host)
 	if n < 0 {
 		return false

@@ -1,41 +1,50 @@
-package simulation_test
+package life_test
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/command"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
-	"github.com/etcdrill/etcdrill/sop/target/builder"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+	"github.com/etcdrill/etcdrill/sop/view"
 )
+
+// Each printed command is accepted, and following them ends in health.
+
+const (
+	adviceEnds    demand = "the advice does not end in health"
+	adviceAllowed demand = "an advised command fails"
+)
+
+// examine is what status sees.
+func (s *life) examine(asRoot bool) view.View {
+	op := s.operator(request{})
+	defer op.Site.Close()
+	op.Plain = !asRoot
+	v, err := diagnose.Examine(context.Background(), op.Site)
+	require.NoError(s.T, err)
+	return v
+}
 
 // follow does what status says until it passes. It runs every command that is printed, even if
 // the text offers something more careful, and makes any choice that it is given. It follows the
 // text only where there is no command, or where the commands have not helped.
-func (s *simulation) follow() {
+func (s *life) follow() {
 	const rounds = 10
 	var last string
 	for range rounds {
-		op := s.Operator()
-		op.Plain = !s.Root
-		fake.DisableRules(op.Site, s.rulesOff)
 		running := s.running()
-		v, err := diagnose.Examine(context.Background(), op.Site)
-		require.NoError(s.T, err)
+		v := s.examine(s.Root)
 		found := fake.Due(v)
 		s.logf("$ status -sudo=%v", s.Root)
 		for _, d := range found {
@@ -44,6 +53,7 @@ func (s *simulation) follow() {
 		s.owed |= s.keysOn(s.inSight)
 		if s.judgeStatus(found); len(found) == 0 {
 			s.judgeEnd()
+			s.isClean, s.isContinued = s.Root && !s.skipped, false
 			return
 		}
 		if s.failure != nil || !slices.ContainsFunc(s.listed(), func(h string) bool { return s.World.Machines[h].On }) {
@@ -64,7 +74,7 @@ func (s *simulation) follow() {
 
 // runRemedies runs the printed commands in order, and reports whether there were any.
 // running has the processes that ran when status began.
-func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Process) (acted bool) {
+func (s *life) runRemedies(found []diagnose.Diagnosed, running []*fake.Process) (acted bool) {
 	untouched := true // no command has changed a host yet
 	hadRoot, unseen := s.Root, s.startedOutOfSight()
 	down := map[string]bool{}
@@ -86,11 +96,11 @@ func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Pro
 				}
 				continue
 			}
-			if a.Calls("createCluster") && keysInFile(s.backup) != 0 {
+			if a.Calls("createCluster") && (keysInFile(s.backup)|s.keysInBackups())&^s.givenUp != 0 && !s.usesSecondHost() {
 				s.violates(keepsWrites, "%s ignores the backup", d.Rule.ID)
 			}
 			if a.Calls("restore") {
-				s.owed |= keysInFile(s.backup)
+				s.owed |= cmp.Or(keysInFile(a.Operand()), keysInFile(s.backup))
 			}
 			if a.Calls("addMember") && a.Operand() == s.replaced && d.Rule.ID == "host-not-member" {
 				s.violates(adviceEnds, "it adds the host that was being replaced")
@@ -100,7 +110,7 @@ func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Pro
 			unknown.rejoined = a.Calls("removeMember") && down[a.Operand()] && s.World.Machines[a.Operand()].Linked()
 			sent := len(s.World.Sent)
 			hasStartedBefore := s.startedOutOfSight() > unseen // its start may time out while the command runs
-			err := s.run(a, 0)
+			err := s.run(a)
 			if err == nil {
 				untouched = untouched && a.Calls("forgetHost", "snapshot")
 				if a.Calls("snapshot") {
@@ -122,7 +132,7 @@ func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Pro
 }
 
 // running returns the processes that talk to their peers.
-func (s *simulation) running() (all []*fake.Process) {
+func (s *life) running() (all []*fake.Process) {
 	for _, m := range s.World.Machines {
 		if m.Linked() {
 			all = append(all, m.Proc)
@@ -132,7 +142,7 @@ func (s *simulation) running() (all []*fake.Process) {
 }
 
 // startedOutOfSight counts the members that listen on hosts that the admin host does not reach.
-func (s *simulation) startedOutOfSight() (n int) {
+func (s *life) startedOutOfSight() (n int) {
 	for _, p := range s.running() {
 		if !s.inSight(p.M) {
 			n++
@@ -144,15 +154,17 @@ func (s *simulation) startedOutOfSight() (n int) {
 var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
 
 // doByHand follows an instruction that has no command, and reports whether that changed anything.
-func (s *simulation) doByHand(d diagnose.Diagnosed) (changed bool) {
+func (s *life) doByHand(d diagnose.Diagnosed) (changed bool) {
+	if s.unlisted != "" && d.Rule.ID == "postgres-unlisted" {
+		s.Write(s.Read() + s.unlisted)
+		s.logf("the database hosts are added to the inventory")
+		s.unlisted = ""
+		return true
+	}
 	for i, name := range fake.Hosts {
 		m := s.World.Machines[name]
 		if strings.Contains(listAdvice.FindString(d.Instructions().String()), name) {
-			line := "        " + name + ":"
-			if s.Layout == incident.Pigsty {
-				line += fmt.Sprintf(" { etcd_seq: %d }", i+1)
-			}
-			s.Write(strings.Replace(s.Read(), "hosts:\n", "hosts:\n"+line+"\n", 1))
+			s.list(name, i+1)
 			s.logf("%s is added to the inventory", name)
 			changed = true
 		}
@@ -172,36 +184,7 @@ func (s *simulation) doByHand(d diagnose.Diagnosed) (changed bool) {
 	return changed
 }
 
-// run runs one command as package cli does, and gives any consent that it asks for.
-func (s *simulation) run(a advice.Command, kill int) error {
-	op := s.Operator()
-	fake.DisableRules(op.Site, s.rulesOff)
-	op.Site.Edit = "edit"
-	op.Runner.Waive = a.WaiversOf
-	op.Runner.Poll = 500 * time.Millisecond
-	if edit, given := a.Flag("inventory"); given {
-		op.Site.Edit = edit
-	}
-	s.logf("$ %s", strings.Join(a.Words(), " "))
-	judge := s.watch()
-	call := command.Call{Target: string(a.Target), Args: a.Operands, Flags: a.FlagValues()}
-	p, err := builder.ForRun(context.Background(), op.Site, call, time.Now(), 0, io.Discard)
-	var result engine.Result
-	if err == nil && kill == 0 {
-		result, err = op.Do(p)
-	} else if err == nil {
-		var killed bool
-		var at engine.Point
-		if killed, at, err = op.DieAt(kill, p); killed {
-			err = errors.New("killed at " + string(at.StepID) + ", " + string(at.State))
-		}
-	}
-	if err != nil {
-		s.logf("  %v", err)
-	}
-	s.skipped = s.skipped && !a.Calls("reloadConfig") || textfmt.ContainsAny(fmt.Sprint(a.WaiversOf), "reachable:") ||
-		a.Calls("addMember", "removeMember", "replaceMember") && err == nil && slices.ContainsFunc(s.listed(), func(h string) bool { return !s.inSight(s.World.Machines[h]) })
-	s.settle()
-	judge(p, result.Plan, op.Consent)
-	return err
+// usesSecondHost reports whether the first admin host may lack the record of a backup.
+func (s *life) usesSecondHost() bool {
+	return slices.ContainsFunc(s.Events, func(e incident.Event) bool { return e.FromSecondHost || e.Suspend > 0 })
 }

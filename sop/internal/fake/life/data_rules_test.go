@@ -1,4 +1,4 @@
-package simulation_test
+package life_test
 
 import (
 	"context"
@@ -159,7 +159,7 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 		"intact WAL":  "stop 1 2; lose-writes 0; reinstall 2",
 	} {
 		t.Run(name, func(t *testing.T) {
-			afterDamage(t, "3 pigsty root records; "+events, func(s *simulation) {
+			afterDamage(t, "3 pigsty root records; "+events, func(s *life) {
 				g := s.Rig
 				lost := s.keysOn(anywhere) &^ s.agreedKeys()
 				require.NotZero(g.T, lost)
@@ -179,10 +179,10 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 				}
 				if name == "damaged WAL" {
 					require.Contains(g.T, fake.Due(g.Examine())[0].Remedy().Loses, "stopMember "+only+"\n\n  etcdrill snapshot FILE -from="+only+":"+view.BackendPath(s.dataDir))
-					require.NoError(g.T, s.run(advice.Run(advice.TargetStopMember, only), 0))
+					require.NoError(g.T, s.run(advice.Run(advice.TargetStopMember, only)))
 				}
 				file := g.Dir + "/last.db"
-				require.NoError(g.T, s.run(advice.Run(advice.TargetSnapshot, file).WithValue(advice.FlagFrom, only+":"+view.BackendPath(s.dataDir)), 0))
+				require.NoError(g.T, s.run(advice.Run(advice.TargetSnapshot, file).WithValue(advice.FlagFrom, only+":"+view.BackendPath(s.dataDir))))
 				require.Zero(g.T, lost&^keysInFile(file), "the advised snapshot has the write")
 			})
 		})
