@@ -63,7 +63,7 @@ jobs:
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop/{internal/step,engine,procedure,status/diagnose} -exhaustive # every kill point, on fakes
           - ./sop/... ./lab/... -race # all under the race detector
-          - ./sop/internal/fake/simulation -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes
+          - ./sop/internal/fake/life -run 'TestLives|TestIncidents' -life.seed=${{ github.run_id }}0000 -life.seeds=2000 -life.incidents=3000 # lives and incidents, on fakes
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:

@@ -3,4 +3,4 @@
 package fake
 
 // DefaultSeeds is the number of incidents that package life draws.
-const DefaultSeeds = 300
+const DefaultSeeds = 100

@@ -153,8 +153,18 @@ func (s *life) startedOutOfSight() (n int) {
 
 var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
 
+// applyAdvice matches the ways to finish apply. They are in the text, because a runbook has its own command line.
+var applyAdvice = regexp.MustCompile(`run\s+(apply(?: -resume=[a-z-]+)?)`)
+
 // doByHand follows an instruction that has no command, and reports whether that changed anything.
 func (s *life) doByHand(d diagnose.Diagnosed) (changed bool) {
+	if way := applyAdvice.FindStringSubmatch(d.Instructions().String()); way != nil {
+		command := advice.ParseStored(way[1])
+		if err := s.run(command); err != nil && !s.excuses(command, err, unknownToStatus{}) {
+			s.violates(adviceAllowed, "%s: %s: %v", d.Rule.ID, way[1], err)
+		}
+		return true
+	}
 	if s.unlisted != "" && d.Rule.ID == "postgres-unlisted" {
 		s.Write(s.Read() + s.unlisted)
 		s.logf("the database hosts are added to the inventory")
