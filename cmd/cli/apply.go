@@ -189,7 +189,7 @@ func (s *session) forecastText(f reconcile.Forecast, caveat string) string {
 	case s.call.Bool("verbose"):
 		text = caveat + f.Plan.Details(f.View, waived(s.call)...)
 	default:
-		text = caveat + f.Plan.Effects(f.View)
+		text = caveat + f.Plan.Consequences(f.View)
 	}
 	return "  " + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  ") + "\n"
 }

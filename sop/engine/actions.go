@@ -124,7 +124,7 @@ func (e ExplainedError) Unwrap() error { return e.Err }
 func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, v view.View) (plan.Outcome, error) {
 	traits := plan.TraitsOfAction(s.Act)
 	rec = journal.RecordWithAction(rec, s.Act)
-	if e, ok := s.Act.(plan.Expel); ok {
+	if e, _ := plan.EffectOf[plan.ChangesMember](s.Act, v); e.Change == plan.Leaves {
 		m, _ := v.ByID(e.ID)
 		rec.Member, rec.MemberName = view.ID(e.ID), m.Name
 	}

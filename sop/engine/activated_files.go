@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
@@ -122,10 +121,8 @@ func memberActivation(v view.View, name string, own ownEdits) (a plan.Activation
 	if !own.installsProgram {
 		a.Values = append(a.Values, facts.Etcd.Version)
 	}
-	files := filesOfMember(v, name)
-	for _, file := range slices.Sorted(maps.Keys(files)) {
-		isReadAtStart := !files[file] && file != in.Conf // the settings stand for the configuration
-		if !isReadAtStart || slices.Contains(own.paths, file) {
+	for _, file := range filesReadAtStart(v, name) {
+		if slices.Contains(own.paths, file) {
 			continue
 		}
 		a.NeedsRoot = a.NeedsRoot || view.CheckReadableOn(v, name, file) != nil
@@ -174,4 +171,16 @@ func clientActivation(v view.View, name string, kind clients.Kind) (a plan.Activ
 		}
 	}
 	return a
+}
+
+// filesReadAtStart leaves out the configuration, for which its settings stand.
+func filesReadAtStart(v view.View, name string) (all []string) {
+	conf := view.InstallationOn(v, name).Conf
+	for file, isLive := range filesOfMember(v, name) {
+		if !isLive && file != conf {
+			all = append(all, file)
+		}
+	}
+	slices.Sort(all)
+	return all
 }

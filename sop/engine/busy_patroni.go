@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -19,7 +18,7 @@ import (
 
 // unitsStoppedBy returns the units that an action stops or restarts on its host, directly or together with etcd.
 func unitsStoppedBy(v view.View, a plan.Act) (units []string) {
-	if call, _ := plan.SystemctlOf(a); call.Verb == host.Stop || call.Verb == host.Restart {
+	if call, _ := plan.EffectOf[plan.ChangesUnit](a, v); call.EndsProcess() {
 		units = append(units, call.Unit)
 	}
 	if !endsProcess(v, a) {
@@ -35,7 +34,7 @@ func unitsStoppedBy(v view.View, a plan.Act) (units []string) {
 
 // interruptedBy returns the instances whose Patronis an action stops in an activity that ends by itself.
 func interruptedBy(v view.View, a plan.Act) (all []recovery.Instance) {
-	units, isReboot := unitsStoppedBy(v, a), guard.IsReboot(a)
+	units, isReboot := unitsStoppedBy(v, a), plan.IsReboot(a)
 	if len(units) == 0 && !isReboot {
 		return nil
 	}

@@ -128,7 +128,7 @@ func (c *certRule) nextCert(v view.View, p view.KeyPair) (cert []byte, isReplace
 	}
 	for _, a := range c.planned {
 		_, isPlain := a.(plan.On)
-		if plan.HostOfAct(a) != p.Host || !isPlain && plan.TLSFileOf(a) == "" {
+		if plan.HostOfAct(a) != p.Host || !isPlain && plan.TLSFileOf(a, v) == "" {
 			continue
 		}
 		resolved, err := resolveHostAction(c.site, a, v)

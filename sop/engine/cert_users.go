@@ -22,7 +22,7 @@ var certServers = []struct {
 // withCertUserWarnings names the other programs that use a certificate which a plan replaces.
 func withCertUserWarnings(pl plan.Plan, v view.View) plan.Plan {
 	for _, s := range pl.Steps() {
-		name, cert := plan.HostOfAct(s.Act), plan.TLSFileOf(s.Act)
+		name, cert := plan.HostOfAct(s.Act), plan.TLSFileOf(s.Act, v)
 		if cert == "" || !v.HostOrZero(name).Facts.Files[cert].Exists || s.Until(v) == nil {
 			continue
 		}

@@ -57,13 +57,12 @@ func (ct changeTracker) effectOf(v view.View, a plan.Act) (effect, bool) {
 	if !isUnderChange && !isServingVoter(v, t.Host) {
 		return e, false
 	}
-	on, _ := a.(plan.On)
 	switch {
 	case t.Kind == plan.ActCommand: // it belongs to a change only if the run has begun one there
 		e.runsCommand = true
 		e.starts = t.StartsEtcd
 		return e, isUnderChange
-	case plan.IsEtcdUnit(v, on):
+	case plan.IsEtcdUnit(v, a):
 		e.starts = t.StartsEtcd
 		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(ct.plan).started, e.host)
 		e.stops = t.Kind == plan.ActRestartEtcd || stopsUntilLater
@@ -106,36 +105,26 @@ func isServingVoter(v view.View, name string) bool {
 
 // replacesBinary reports whether an action that installs a program may replace etcd's.
 func replacesBinary(v view.View, a plan.Act) bool {
-	binary := v.LayoutOn(plan.HostOfAct(a)).Binary
-	if c, ok := a.(plan.CopyProgram); ok {
-		return c.ToPath == binary
+	program, installs := plan.EffectOf[plan.InstallsProgram](a, v)
+	if program.Package != "" {
+		return program.Package == v.Wanted.Package
 	}
-	on, _ := a.(plan.On)
-	switch a := on.Act.(type) {
-	case host.PutProgram:
-		return a.Path == binary
-	case host.CopyProgram:
-		return a.Path == binary
-	case host.InstallPackage:
-		return a.Package == v.Wanted.Package
-	}
-	return false
+	return installs && program.Path == v.LayoutOn(program.Host).Binary
 }
 
-// writtenFile returns the file that an action writes or removes, and a digest of its new
-// content. An update of an endpoint list is left out: a member reads its list only when it joins.
+// writtenFile returns the file that an action writes or removes, and a digest of its new content. It leaves
+// out the edits that cannot keep a member from starting: a member reads its list only when it joins.
 func (ct changeTracker) writtenFile(v view.View, a plan.Act) (file, digest string) {
-	switch a.(type) {
-	case plan.Install, plan.InstallRenewedCert, plan.EditSettings, plan.EditTrust, plan.On:
-	default:
+	if removal, removes := plan.EffectOf[plan.RemovesFile](a, v); removes {
+		return removal.Path, ""
+	}
+	write, writes := plan.EffectOf[plan.WritesFile](a, v)
+	if !writes || !write.Role.MayAffectStart() {
 		return "", ""
 	}
 	resolved, _ := resolveHostAction(ct.observer, a, v) // its execution reports the error
-	switch w := resolved.(type) {
-	case host.WriteFile:
+	if w, isResolved := resolved.(host.WriteFile); isResolved {
 		return w.Path, digestOf(host.File{Exists: true, Content: w.Content})
-	case host.RemoveFile:
-		return w.Path, ""
 	}
 	return "", ""
 }

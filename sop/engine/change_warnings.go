@@ -47,9 +47,8 @@ func (ct changeTracker) noRollbackWarnings(pl plan.Plan, v view.View) (warnings 
 	})
 	for _, name := range effectsOf(pl).started {
 		restarts := func(s plan.Step) bool {
-			on, _ := s.Act.(plan.On)
-			startsEtcd := plan.TraitsOfAction(on).StartsEtcd && plan.IsEtcdUnit(v, on)
-			return on.Host == name && startsEtcd && s.Until(v) != nil
+			unit, _ := plan.EffectOf[plan.ChangesUnit](s.Act, v)
+			return unit.Host == name && unit.IsEtcd && unit.Starts() && s.Until(v) != nil
 		}
 		if !isServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {
 			continue

@@ -106,7 +106,7 @@ func isHealthyVoter(v view.View, name string) bool {
 
 // voterRemovedBy returns the voter that an action removes, if it is still listed.
 func voterRemovedBy(v view.View, a plan.Act) (view.Member, bool) {
-	e, _ := a.(plan.Expel) // no member has the ID 0
+	e, _ := plan.EffectOf[plan.ChangesMember](a, v)
 	m, listed := v.ByID(e.ID)
-	return m, listed && !m.Learner
+	return m, e.Change == plan.Leaves && listed && !m.Learner
 }

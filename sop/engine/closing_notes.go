@@ -22,15 +22,10 @@ type dataOnHost struct{ host, path string }
 
 // setAsideBy returns where a plan's steps have put data, as far as v shows it.
 func setAsideBy(p plan.Plan, v view.View) (all []dataOnHost) {
-	for _, s := range p.Steps() {
-		on, _ := s.Act.(plan.On)
-		a, ok := on.Act.(host.SetAside)
-		if !ok {
-			continue
-		}
-		for _, aside := range v.SetAsideIn(on.Host, a.Path) {
-			if path.Base(aside.Path) == host.AsidePrefix+a.Stamp && aside.Bytes > 0 {
-				all = append(all, dataOnHost{on.Host, aside.Path})
+	for _, e := range plan.EffectsIn[plan.EmptiesDir](p.Steps(), v) {
+		for _, aside := range v.SetAsideIn(e.Host, e.Path) {
+			if path.Base(aside.Path) == host.AsidePrefix+e.AsideStamp && aside.Bytes > 0 {
+				all = append(all, dataOnHost{e.Host, aside.Path})
 			}
 		}
 	}
@@ -111,7 +106,7 @@ func stoppedClusterNotes(p plan.Procedure, v view.View) (notes []advice.Note) {
 // keptSlotNotes name the slots in ignore_slots of the scopes that a repair has resumed. Its plan could not, because
 // only the keys show which slots belong to members.
 func keptSlotNotes(pl plan.Plan, v view.View) (notes []advice.Note) {
-	resumed := resumedPrefixes(pl)
+	resumed := resumedPrefixes(pl, v)
 	for _, s := range recovery.LiveScopes(v) {
 		if !resumed[s.Prefix] || len(s.Instances) == 0 {
 			continue

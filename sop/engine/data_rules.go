@@ -103,7 +103,7 @@ func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safegu
 	if endsEtcd(v, a) && !e.clearance.Covers(t.Host) {
 		needs = append(needs, noUnknownEtcd(t.Host))
 	}
-	if actsOnEtcdUnit(v, a) && plan.RuleApplies(plan.RuleKeepCopies, v) {
+	if plan.IsEtcdUnit(v, a) && plan.RuleApplies(plan.RuleKeepCopies, v) {
 		needs = append(needs, e.copySafeguards(t)...)
 	}
 	if plan.StopsOrRestartsEtcd(v, a) && !slices.Contains(e.removed, t.Host) { // a removed member exits by itself
@@ -119,11 +119,6 @@ func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safegu
 		needs = append(needs, e.sourceAgrees(a))
 	}
 	return needs
-}
-
-func actsOnEtcdUnit(v view.View, a plan.Act) bool {
-	on, _ := a.(plan.On)
-	return plan.IsEtcdUnit(v, on)
 }
 
 // copySafeguards returns the safeguards that keep a start or a stop of etcd from losing a copy.

@@ -19,7 +19,7 @@ func dataInUse(v view.View, steps []plan.Step) (failing []plan.Safeguard) {
 	hasEnded := map[string]bool{}
 	for _, s := range steps {
 		t := plan.TraitsOfAction(s.Act)
-		stops := t.Kind == plan.ActStopEtcd && actsOnEtcdUnit(v, s.Act)
+		stops := t.Kind == plan.ActStopEtcd && plan.IsEtcdUnit(v, s.Act)
 		if stops || t.Kind == plan.ActRemoveMember {
 			hasEnded[t.Host] = true
 		}

@@ -21,15 +21,12 @@ import (
 
 // removesEtcdUnit reports whether an action keeps etcd's unit from starting again.
 func removesEtcdUnit(v view.View, a plan.Act) bool {
-	on, _ := a.(plan.On)
-	switch act := on.Act.(type) {
-	case host.RemoveFile:
-		layout := v.LayoutOn(on.Host)
-		return act.Path == layout.UnitPath() || act.Path == layout.Conf
-	case host.Systemctl:
-		return act.Verb == host.Mask && plan.IsEtcdUnit(v, on)
+	if removal, removes := plan.EffectOf[plan.RemovesFile](a, v); removes {
+		layout := v.LayoutOn(removal.Host)
+		return removal.Path == layout.UnitPath() || removal.Path == layout.Conf
 	}
-	return false
+	unit, _ := plan.EffectOf[plan.ChangesUnit](a, v)
+	return unit.IsEtcd && unit.Verb == host.Mask
 }
 
 // endsProcess reports whether etcd exits because of an action. A removed member exits by itself.

@@ -99,7 +99,7 @@ func prepareHostAction(ctx context.Context, s *observe.Observer, rule *certRule,
 	if w.KeepAccess, err = keepsAccess(ctx, s, a, w, v); err != nil {
 		return nil, err
 	}
-	if plan.TLSFileOf(a) != "" {
+	if plan.TLSFileOf(a, v) != "" {
 		return prepareTLSWrite(ctx, s, a, w, v)
 	}
 	return w, nil

@@ -35,9 +35,9 @@ func joiningHosts(p plan.Procedure, v view.View) (names []string) {
 	}
 	pl, _ := p.Plan(v) // makePlan reports the error
 	for _, s := range pl.Steps() {
-		a, promotes := s.Act.(plan.Promote)
-		if promotes && v.Reaches(a.Host) && s.Until(v) != nil {
-			names = append(names, a.Host)
+		e, _ := plan.EffectOf[plan.ChangesMember](s.Act, v)
+		if e.Change == plan.BecomesVoter && v.Reaches(e.Host) && s.Until(v) != nil {
+			names = append(names, e.Host)
 		}
 	}
 	return names

@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -46,19 +45,10 @@ func addsLearner(s plan.Stage) bool {
 
 // hostsAfter returns the hosts of the inventory's group once a plan is done, in its order.
 func hostsAfter(pl plan.Plan, v view.View) []string {
-	hosts := v.Wanted.HostNames()
-	if len(hosts) == 0 {
+	if len(v.Wanted.Hosts) == 0 {
 		return nil
 	}
-	for _, s := range pl.Steps() {
-		switch edit, isEdit := s.Act.(plan.EditInventory); {
-		case isEdit && edit.Remove:
-			hosts = slices.DeleteFunc(hosts, func(h string) bool { return h == edit.Host })
-		case isEdit:
-			hosts = append(hosts, edit.Host)
-		}
-	}
-	return hosts
+	return pl.FinalState(v).Inventory
 }
 
 // withBinaryWarnings names what would take back the versions of etcd that a plan installs.
@@ -72,10 +62,9 @@ func withBinaryWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 		version = v.Admin.Binary.Version
 	}
 	for _, s := range pl.Steps() {
-		on, _ := s.Act.(plan.On)
-		_, usesPackage := on.Act.(host.InstallPackage)
+		program, _ := plan.EffectOf[plan.InstallsProgram](s.Act, v)
 		installs := s.ID == plan.StepInstallRelease || s.ID == plan.StepInstallEtcd && s.Until(v) != nil
-		if installs && !usesPackage {
+		if installs && program.Package == "" {
 			dangers = append(dangers, view.UndoneBinary(v, s.Host, version)...)
 		}
 	}

@@ -84,7 +84,7 @@ func describeOpaque(v view.View, a plan.Act) string {
 	case !plan.TakesDown(a):
 		return "etcdrill cannot tell what this command does: " + a.String()
 	}
-	if name := plan.HostOfAct(a); guard.IsReboot(a) {
+	if name := plan.HostOfAct(a); plan.IsReboot(a) {
 		text := "the run includes a reboot on " + name
 		if services := v.ServicesOn(name); len(services) > 0 {
 			text += ", which takes down " + strings.Join(services, ", ")

@@ -71,7 +71,7 @@ func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) er
 	isRepair := traits.Recovers || traits.PausesPatroni || !recovery.AcceptsWrites(v)
 	instances := instancesToWatch(v, isRepair || v.ReadsPostgresData)
 	if !isRepair { // the run may restart the Patronis of a cluster that it resumes
-		resumed := resumedPrefixes(pl)
+		resumed := resumedPrefixes(pl, v)
 		instances = slices.DeleteFunc(instances, func(i health.InstanceState) bool { return resumed[i.Config.Prefix] })
 	}
 	if len(instances) == 0 {
@@ -101,11 +101,11 @@ func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) er
 	return nil
 }
 
-func resumedPrefixes(pl plan.Plan) map[string]bool {
+func resumedPrefixes(pl plan.Plan, v view.View) map[string]bool {
 	prefixes := map[string]bool{}
-	for _, s := range pl.Steps() {
-		if resume, resumes := s.Act.(plan.ResumePatroni); resumes {
-			prefixes[resume.Prefix] = true
+	for _, e := range plan.EffectsIn[plan.WritesKeys](pl.Steps(), v) {
+		if e.ResumesPatroni {
+			prefixes[e.Prefix] = true
 		}
 	}
 	return prefixes
@@ -114,11 +114,9 @@ func resumedPrefixes(pl plan.Plan) map[string]bool {
 // switchedPrefixes includes the clusters with a replica on a vacated host: an earlier step may make it the primary.
 func switchedPrefixes(pl plan.Plan, v view.View) map[string]bool {
 	prefixes := map[string]bool{}
-	for _, s := range pl.Steps() {
-		if call, isCall := s.Act.(plan.Call); isCall && call.Vacates != "" {
-			for _, i := range v.HostOrZero(call.Vacates).PatroniInstances() {
-				prefixes[i.Prefix] = true
-			}
+	for _, e := range plan.EffectsIn[plan.MovesPrimary](pl.Steps(), v) {
+		for _, i := range v.HostOrZero(e.From).PatroniInstances() {
+			prefixes[i.Prefix] = true
 		}
 	}
 	return prefixes
@@ -147,19 +145,15 @@ func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 	isDatabase := func(u guard.DependentUnit) bool { return u.Role == guard.RunsDatabase && u.Runs }
 	hasDatabase := func(d guard.Dependency) bool { return slices.ContainsFunc(d.Units, isDatabase) }
 	for _, s := range pl.PendingSteps(v) {
-		name := plan.HostOfAct(s.Act)
-		if plan.TakesDown(s.Act) { // it may reboot the host
-			hosts = append(hosts, name)
-		}
-		on, _ := s.Act.(plan.On)
-		call, _ := on.Act.(host.Systemctl)
-		if call.Verb != host.Stop && call.Verb != host.Restart {
+		unit, _ := plan.EffectOf[plan.ChangesUnit](s.Act, v)
+		if !unit.EndsProcess() {
 			continue
 		}
-		isOwnAction := guard.RoleOf(v.HostOrZero(name), host.Dependent{Name: call.Unit}) == guard.RunsDatabase
-		isPassedOn := plan.IsEtcdUnit(v, on) && slices.ContainsFunc(guard.DependenciesOn(v, name), hasDatabase)
-		if isOwnAction || isPassedOn {
-			hosts = append(hosts, name)
+		mayReboot := plan.TakesDown(s.Act)
+		isOwnAction := guard.RoleOf(v.HostOrZero(unit.Host), host.Dependent{Name: unit.Unit}) == guard.RunsDatabase
+		isPassedOn := unit.IsEtcd && slices.ContainsFunc(guard.DependenciesOn(v, unit.Host), hasDatabase)
+		if mayReboot || isOwnAction || isPassedOn {
+			hosts = append(hosts, unit.Host)
 		}
 	}
 	return hosts

@@ -53,7 +53,7 @@ func (p protection) isLost() plan.Safeguard {
 // entriesAfter returns the group's hosts after a plan's edits.
 func entriesAfter(pl plan.Plan, v view.View) []inventory.Host {
 	hosts := slices.Clone(v.Wanted.Hosts)
-	for _, a := range plan.InventoryEdits(pl) {
+	for _, a := range plan.InventoryEdits(pl, v) {
 		if a.Remove {
 			hosts = slices.DeleteFunc(hosts, func(h inventory.Host) bool { return h.Name == a.Host })
 		} else {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -26,23 +25,10 @@ func withProxyWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 // finalClientAddresses returns those of the voters after a plan. If it neither promotes nor removes a
 // member, it leads to the members of the inventory.
 func finalClientAddresses(pl plan.Plan, v view.View) (addresses []string) {
-	var hosts []string
-	for _, m := range v.Voters() {
-		hosts = append(hosts, v.HostOf(m))
-	}
-	changesMembers := false
-	for _, s := range pl.Steps() {
-		switch a := s.Act.(type) {
-		case plan.Promote:
-			hosts = textfmt.AppendNew(hosts, a.Host)
-			changesMembers = true
-		case plan.Expel:
-			hosts = slices.DeleteFunc(hosts, func(name string) bool { return name == a.Host })
-			changesMembers = true
-		}
-	}
-	if !changesMembers {
-		hosts = v.Wanted.HostNames()
+	hosts := v.Wanted.HostNames()
+	changesVotes := func(e plan.ChangesMember) bool { return e.Change == plan.BecomesVoter || e.Change == plan.Leaves }
+	if slices.ContainsFunc(plan.EffectsIn[plan.ChangesMember](pl.Steps(), v), changesVotes) {
+		hosts = pl.FinalState(v).Voters
 	}
 	slices.Sort(hosts)
 	for _, name := range hosts {

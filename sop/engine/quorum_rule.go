@@ -50,7 +50,7 @@ func interruptionsOf(pl plan.Plan, v view.View) (all []interruption) {
 			case t.Kind == plan.ActPromote, t.Kind == plan.ActRemoveMember:
 				isVoter[t.Host] = t.Kind == plan.ActPromote
 				isPredictable = false
-			case t.StartsEtcd && actsOnEtcdUnit(v, s.Act):
+			case t.StartsEtcd && plan.IsEtcdUnit(v, s.Act):
 				stopped = slices.DeleteFunc(stopped, func(name string) bool { return name == t.Host })
 				isPredictable = false
 			}
@@ -87,7 +87,7 @@ func withQuorumRule(pl plan.Plan, v view.View) plan.Plan {
 	for i := range pl.Stages {
 		steps := slices.Clone(pl.Stages[i].Steps)
 		for j, s := range steps {
-			if removal, removes := s.Act.(plan.Expel); removes {
+			if removal, _ := plan.EffectOf[plan.ChangesMember](s.Act, v); removal.Change == plan.Leaves {
 				steps[j].Needs = withVotes(s.Needs, guard.CanRemove(removal.ID))
 			}
 		}

@@ -42,6 +42,7 @@ type run struct {
 	acts    []plan.Act
 
 	portTest []plan.Safeguard // see testNewPorts
+	reviewed *reviewedFiles   // nil unless the run was started with a hash
 }
 
 func (r *Runner) newRun(p plan.Procedure) *run {
@@ -293,6 +294,12 @@ func stillReachable(v view.View, now view.View) error {
 // act runs the steps, and rolls back a change after which a member does not serve.
 func (r *run) act(ctx context.Context) (err error) {
 	r.digest = r.plan.Digest(r.view)
+	switch {
+	case r.part != nil:
+		r.reviewed = r.part.files
+	case r.Expect != "":
+		r.reviewed = newReviewedFiles(r.view)
+	}
 	r.observer.Run().SkipsWAL.Store(r.stepsNeedNoWAL())
 	defer r.observer.Run().SkipsWAL.Store(false)
 	defer func() { r.result.View = r.view }()

@@ -69,7 +69,8 @@ type partOf struct {
 	announced  []string // the warnings that it has journaled
 	redact     func(text string) string
 	isCleanUp  bool
-	isReviewed bool // the Sequence was started with its hash
+	isReviewed bool           // the Sequence was started with its hash
+	files      *reviewedFiles // nil unless it was
 }
 
 // omits reports whether a record of a part would repeat one of its Sequence. A built-in procedure keeps
@@ -264,6 +265,10 @@ func (p *partRunner) newRunner() *Runner {
 	r.Expect = ""
 	r.part = &partOf{title: p.whole.procedure.String(), announced: p.announced, redact: p.whole.sequence.Redact}
 	r.part.isReviewed = p.whole.Expect != ""
+	if r.part.isReviewed && p.whole.reviewed == nil {
+		p.whole.reviewed = newReviewedFiles(p.whole.view)
+	}
+	r.part.files = p.whole.reviewed
 	if r.Agree != nil {
 		r.Agree = p.agree
 	}

@@ -58,6 +58,9 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 		if err := r.passGate(ctx, scopes.before, s); err != nil {
 			return err
 		}
+		if err := r.checkReviewedFiles(ctx, s.Act); err != nil {
+			return err
+		}
 		outcome, failure := r.applyAction(ctx, s.Step, s.rec, r.view)
 		again, err := r.decideRetry(ctx, s, try, outcome, failure)
 		if err != nil {

@@ -100,9 +100,11 @@ func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 		return 0, err
 	}
 	if n := batchSize(all); n > 1 {
-		return n, r.runBatch(ctx, all[:n], nextHasSafeguards(all[n:], s.Host, r.view))
+		return n, r.withOwnChanges(ctx, all[:n], func() error {
+			return r.runBatch(ctx, all[:n], nextHasSafeguards(all[n:], s.Host, r.view))
+		})
 	}
-	return 1, r.runStep(ctx, s)
+	return 1, r.withOwnChanges(ctx, all[:1], func() error { return r.runStep(ctx, s) })
 }
 
 // checkChangesBefore checks the changes that the next step leaves. Those of lanes are checked after all of them.

@@ -13,15 +13,14 @@ import (
 // tryBindsBefore has etcd bind its addresses on every host that is yet to join, before a learner is added.
 // It cannot come earlier, because the run may have installed that etcd.
 func (ts trialStarter) tryBindsBefore(ctx context.Context, v view.View, a plan.Act) error {
-	if _, adds := a.(plan.AddLearner); !adds {
+	if e, _ := plan.EffectOf[plan.ChangesMember](a, v); e.Change != plan.JoinsAsLearner {
 		return nil
 	}
-	for _, s := range ts.plan.Steps() {
-		add, adds := s.Act.(plan.AddLearner)
-		if !adds || !isReadyToJoin(v, add.Host) {
+	for _, e := range plan.MembersThat(plan.JoinsAsLearner, ts.plan.Steps(), v) {
+		if !isReadyToJoin(v, e.Host) {
 			continue
 		}
-		if err := ts.tryBind(ctx, v, add.Host); err != nil {
+		if err := ts.tryBind(ctx, v, e.Host); err != nil {
 			return err
 		}
 	}

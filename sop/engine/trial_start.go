@@ -63,7 +63,7 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 	}
 	bringsFiles := func(s plan.Step) bool { // they cannot be tried yet, so only the rollback covers them
 		t := plan.TraitsOfAction(s.Act)
-		return t.InstallsPrograms || t.DiscardedPath != "" || plan.TLSFileOf(s.Act) != ""
+		return t.InstallsPrograms || t.DiscardedPath != "" || plan.TLSFileOf(s.Act, v) != ""
 	}
 	return next, slices.Contains(e.started, on.Host) && !slices.ContainsFunc(later, bringsFiles)
 }

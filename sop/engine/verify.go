@@ -98,10 +98,8 @@ func remainingSteps(p plan.Procedure, v view.View) error {
 // interrupted one, is down. The member list alone would show the goal as reached.
 func newMembersAnswer(p plan.Procedure, pl plan.Plan, v view.View) error {
 	var hosts []string
-	for _, s := range pl.Steps() {
-		if a, ok := s.Act.(plan.Promote); ok {
-			hosts = append(hosts, a.Host)
-		}
+	for _, e := range plan.MembersThat(plan.BecomesVoter, pl.Steps(), v) {
+		hosts = append(hosts, e.Host)
 	}
 	hosts = append(hosts, plan.TraitsOf(p).NewMembers(v)...)
 	for _, h := range hosts {

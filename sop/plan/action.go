@@ -16,6 +16,9 @@ type Act interface {
 	// ByHand returns the equivalent manual commands, for the admin host unless a line says
 	// otherwise.
 	ByHand(v view.View) []string
+	// Effects returns all that the action may change. Rules, dry runs and rehearsals go by them.
+	Effects(v view.View) []Effect
+	traits() ActionTraits
 }
 
 // On executes an action that needs only the host.
@@ -40,6 +43,15 @@ func (a On) ByHand(v view.View) []string {
 		lines = append(lines, CommandOnHost(v, a.Host, c))
 	}
 	return lines
+}
+
+// Effects implements Act.
+func (a On) Effects(v view.View) []Effect { return hostEffects(v, a.Host, a.Act) }
+
+func (a On) traits() ActionTraits {
+	t := hostActionTraits(a.Act)
+	t.Host, t.ChangesHost = a.Host, true
+	return t
 }
 
 // CommandOnHost returns what to type on the admin host to run a line as root on a host, with the
@@ -73,3 +85,13 @@ func JudgeEtcdError(err error) Outcome { return Outcome(etcdclient.JudgeAnswer(e
 // RestartClient restarts a client's unit. The engine takes an On for any unit but the usual
 // ones as an action on etcd.
 type RestartClient struct{ On }
+
+// Effects implements Act.
+func (a RestartClient) Effects(view.View) []Effect {
+	call, _ := a.Act.(host.Systemctl)
+	return []Effect{ChangesUnit{Host: a.Host, Unit: call.Unit, Verb: call.Verb}}
+}
+
+func (a RestartClient) traits() ActionTraits {
+	return ActionTraits{Kind: ActSystemctl, Host: a.Host, ChangesHost: true, FilesOnly: true}
+}

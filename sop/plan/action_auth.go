@@ -19,6 +19,15 @@ func (a WritePassword) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, fmt.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)) + "   # NEW holds root's password"}
 }
 
+// Effects implements Act.
+func (a WritePassword) Effects(v view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: OwnedPasswordFile(v, a.Host).Path, Role: LoginFile, IsSecret: true}}
+}
+
+func (a WritePassword) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, nil)
+}
+
 // AddLogin appends the lines that read etcd.pass to etcdctl.sh.
 type AddLogin struct{ Host string }
 
@@ -27,6 +36,15 @@ func (a AddLogin) String() string { return "add the login to " + config.EnvPath 
 // ByHand implements Act.
 func (a AddLogin) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, "vi "+config.EnvPath) + "   # for root: " + config.ExportLogin(config.PassPath)}
+}
+
+// Effects implements Act.
+func (a AddLogin) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: config.EnvPath, Role: LoginFile}}
+}
+
+func (a AddLogin) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, &view.HostPart{Files: []string{config.EnvPath}})
 }
 
 // OwnedPasswordFile gives etcd.pass its owner and mode. A host without a member may have no
@@ -65,6 +83,13 @@ func (a ChangeAuth) ByHand(view.View) []string {
 	}[a.Verb]}
 }
 
+// Effects implements Act.
+func (ChangeAuth) Effects(view.View) []Effect { return []Effect{ChangesLogin{}} }
+
+func (a ChangeAuth) traits() ActionTraits {
+	return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
+}
+
 // RecordUsers writes the record.
 type RecordUsers struct{ Users []string }
 
@@ -72,3 +97,17 @@ func (a RecordUsers) String() string { return "record the users of the old clust
 
 // ByHand implements Act.
 func (a RecordUsers) ByHand(view.View) []string { return []string{"etcdctl user list"} }
+
+// Effects implements Act.
+func (RecordUsers) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (RecordUsers) traits() ActionTraits {
+	return ActionTraits{Kind: ActRecordUsers, FilesOnly: true}
+}
+
+// LeavesLoginFiles reports whether etcdctl.sh and etcd.pass on a host are left to another cluster. A host has
+// only one of each, so on a shared host they are this cluster's only if etcdctl.sh lists it.
+func LeavesLoginFiles(v view.View, name string) bool {
+	env := v.HostOrZero(name).Facts.Files[config.EnvPath]
+	return v.IsSharedHost(name) && !ListsThisCluster(v, name, view.EnvFile, env.Content)
+}

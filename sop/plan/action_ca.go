@@ -65,6 +65,13 @@ func (a ChangeCA) ByHand(view.View) []string {
 	return []string{"mv files/pki/ca/old files/pki/ca/retired-" + a.Stamp}
 }
 
+// Effects implements Act.
+func (ChangeCA) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (ChangeCA) traits() ActionTraits {
+	return ActionTraits{Kind: ActChangeCA, FilesOnly: true}
+}
+
 // EditTrust adds a CA to a trust bundle on a host, or removes one, and preserves every
 // other byte.
 type EditTrust struct {
@@ -91,6 +98,15 @@ func (a EditTrust) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("tee -a %s", a.Path)) + " < files/pki/ca/next/ca.crt"}
 }
 
+// Effects implements Act.
+func (a EditTrust) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: a.Path, Role: TLSFile}}
+}
+
+func (a EditTrust) traits() ActionTraits {
+	return fileEditTraits(ActEditTrust, a.Host, &view.HostPart{Files: []string{a.Path}})
+}
+
 // Resign reissues a client's certificate for its existing key.
 type Resign struct{ Host, Path string }
 
@@ -109,6 +125,15 @@ func (a Resign) ByHand(v view.View) []string {
 		"openssl x509 -req -copy_extensions copy -days 7300 -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in client.csr -out client.crt",
 		CommandOnHost(v, a.Host, shell.Sprintf("tee %s", a.Path)) + " < client.crt",
 	}
+}
+
+// Effects implements Act.
+func (a Resign) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: a.Path, Role: TLSFile}}
+}
+
+func (a Resign) traits() ActionTraits {
+	return fileEditTraits(ActReissueCert, a.Host, nil)
 }
 
 // An expired CA cannot be rotated, because no member accepts a connection. It gets a new

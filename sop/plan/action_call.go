@@ -26,3 +26,10 @@ func (a CallEtcd) String() string { return a.Summary }
 func (a CallEtcd) ByHand(view.View) []string {
 	return []string{"# a Go function: " + strings.Join(strings.Fields(a.Summary), " ")}
 }
+
+// Effects implements Act.
+func (CallEtcd) Effects(view.View) []Effect { return []Effect{Opaque{}} }
+
+func (CallEtcd) traits() ActionTraits {
+	return ActionTraits{Kind: ActCallEtcd, IsOpaque: true, ClassifyError: JudgeEtcdError}
+}

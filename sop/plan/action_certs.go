@@ -86,6 +86,13 @@ func (a IssueCert) ByHand(v view.View) (lines []string) {
 	return lines
 }
 
+// Effects implements Act.
+func (IssueCert) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (a IssueCert) traits() ActionTraits {
+	return ActionTraits{Kind: ActIssueCert, Host: a.Host, OnAdminHost: true, FilesOnly: true}
+}
+
 // RenewCert issues new certificates for the existing keys of the member on a host.
 type RenewCert struct{ Host string }
 
@@ -98,6 +105,13 @@ func (a RenewCert) ByHand(v view.View) (lines []string) {
 		lines = append(lines, request+" > member.csr", signCommand(v, "member.csr", p.FileName(v)))
 	}
 	return lines
+}
+
+// Effects implements Act.
+func (RenewCert) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (a RenewCert) traits() ActionTraits {
+	return ActionTraits{Kind: ActIssueCert, Host: a.Host, FilesOnly: true}
 }
 
 // InstallRenewedCert writes a renewed certificate to its host.
@@ -116,6 +130,13 @@ func (a MakeCA) ByHand(view.View) []string {
 	return []string{"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=pigsty-ca -addext keyUsage=critical,keyCertSign,cRLSign -keyout files/pki/ca/ca.key -out files/pki/ca/ca.crt"}
 }
 
+// Effects implements Act.
+func (MakeCA) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (MakeCA) traits() ActionTraits {
+	return ActionTraits{Kind: ActMakeCA, FilesOnly: true}
+}
+
 func (a IssueCert) String() string { return "issue the certificate of " + a.Host }
 
 // signCommand returns the manual command that signs a member's certificate request. Without
@@ -126,21 +147,4 @@ func signCommand(v view.View, request, member string) string {
 	keys.Root = "files/pki"
 	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA %s -CAkey %s -in %s -out files/pki/etcd/%s.crt",
 		max(days, 1), keys.CACertPath(), keys.CAKeyPath(), request, member)
-}
-
-// TLSFileOf returns the path of the TLS file that an action writes, or "".
-func TLSFileOf(a Act) string {
-	switch a := a.(type) {
-	case Install:
-		if IsTLSFile(a.File) {
-			return InstallPath(a)
-		}
-	case InstallRenewedCert:
-		return InstallPath(a.Install)
-	case EditTrust:
-		return a.Path
-	case Resign:
-		return a.Path
-	}
-	return ""
 }

@@ -39,6 +39,15 @@ func (a CopyTarget) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("sed %s %s > %s", script, from, TargetPath(a.Dir, of)))}
 }
 
+// Effects implements Act.
+func (a CopyTarget) Effects(v view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: TargetPath(a.Dir, ScrapedMember(v, a.Member)), Role: EndpointFile}}
+}
+
+func (a CopyTarget) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, nil)
+}
+
 // ScrapedMember returns the Prometheus target for a host. It uses the name in the member list, or else
 // the configured name.
 func ScrapedMember(v view.View, name string) config.Scraped {
@@ -90,6 +99,15 @@ func (a PutBack) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", VIPManagerClient(v.HostOrZero(a.Host)).Path)+"   # only if the VIP does not come up: dcs-endpoints as before")}
 }
 
+// Effects implements Act.
+func (a PutBack) Effects(v view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: VIPManagerClient(v.HostOrZero(a.Host)).Path, Role: EndpointFile, IsSecret: true}}
+}
+
+func (a PutBack) traits() ActionTraits {
+	return fileEditTraits(ActRollBackEndpoints, a.Host, nil)
+}
+
 // A running Patroni discovers the members itself, as long as one member that it knows is
 // running. A reload does not change its hosts: etcd3.hosts takes effect at the next start. So
 // a wrong file may go unnoticed for months.
@@ -106,4 +124,11 @@ func (a TellPatroni) String() string { return "reload Patroni on " + a.Host }
 // ByHand implements Act.
 func (a TellPatroni) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("systemctl reload %s", v.HostOrZero(a.Host).PatroniClient().Unit))}
+}
+
+// Effects implements Act.
+func (a TellPatroni) Effects(view.View) []Effect { return []Effect{ReloadsPatroni(a)} }
+
+func (a TellPatroni) traits() ActionTraits {
+	return ActionTraits{Kind: ActReloadPatroni, Host: a.Host, FilesOnly: true, Idempotent: true}
 }

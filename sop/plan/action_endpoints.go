@@ -57,6 +57,17 @@ func (a Refresh) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, line)}
 }
 
+// Effects implements Act.
+func (a Refresh) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: RefreshPath(a), Role: EndpointFile}}
+}
+
+func (a Refresh) traits() ActionTraits {
+	t := fileEditTraits(ActRefreshEndpoints, a.Host, a.reobserve())
+	t.CommitsChange = a.AsWanted
+	return t
+}
+
 // Diff returns the change to a client's file. It is empty if nothing changes or the change
 // is not known yet.
 func (a Refresh) Diff(v view.View) string {

@@ -39,6 +39,15 @@ func (a TagPatroni) ByHand(v view.View) []string {
 	}
 }
 
+// Effects implements Act.
+func (a TagPatroni) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: a.File, Role: RecordFile, IsSecret: true}, ReloadsPatroni{Host: a.Host}}
+}
+
+func (a TagPatroni) traits() ActionTraits {
+	return TellPatroni{a.Host}.traits()
+}
+
 func (a TagPatroni) instance(v view.View) (clients.PatroniInstance, error) {
 	all := v.HostOrZero(a.Host).PatroniInstances()
 	at := slices.IndexFunc(all, func(i clients.PatroniInstance) bool { return i.Path == a.File })

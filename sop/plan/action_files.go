@@ -48,6 +48,22 @@ func (a Install) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, line)}
 }
 
+// Effects implements Act.
+func (a Install) Effects(view.View) []Effect {
+	write := WritesFile{Host: a.Host, Path: InstallPath(a), Role: MemberFile}
+	if IsTLSFile(a.File) {
+		write.Role = TLSFile
+		write.IsSecret = a.File == view.ServerKey
+	}
+	return []Effect{write}
+}
+
+func (a Install) traits() ActionTraits {
+	t := fileEditTraits(ActWriteFile, a.Host, a.reobserve())
+	t.CreatesCluster = a.State == config.StateNew
+	return t
+}
+
 // initialCluster returns the value of initial-cluster.
 func initialCluster(peers []config.Peer) string {
 	var all []string
@@ -94,6 +110,15 @@ func (a CopyProgram) ByHand(v view.View) (lines []string) {
 	return append(lines, CommandOnHost(v, a.FromHost, shell.Sprintf("cat %s", a.FromPath))+" | "+CommandOnHost(v, a.ToHost, shell.Sprintf("install -D -m 0755 /dev/stdin %s", a.ToPath)))
 }
 
+// Effects implements Act.
+func (a CopyProgram) Effects(view.View) []Effect {
+	return []Effect{InstallsProgram{Host: a.ToHost, Path: a.ToPath}}
+}
+
+func (a CopyProgram) traits() ActionTraits {
+	return On{a.ToHost, host.PutProgram{Path: a.ToPath}}.traits()
+}
+
 // IsTLSFile reports whether f is the CA certificate, the server certificate or the server key.
 func IsTLSFile(f view.File) bool {
 	return f == view.CACert || f == view.ServerCert || f == view.ServerKey
@@ -116,4 +141,13 @@ func (a CopyFile) String() string { return fmt.Sprintf("copy %s from %s to %s", 
 // ByHand implements Act.
 func (a CopyFile) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.From, shell.Sprintf("tar -chPf - %s", a.Path)) + " | " + CommandOnHost(v, a.To, "tar -xpPf -")}
+}
+
+// Effects implements Act.
+func (a CopyFile) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.To, Path: a.Path, Role: AnyFile, IsSecret: true}}
+}
+
+func (a CopyFile) traits() ActionTraits {
+	return ActionTraits{Kind: ActWriteFile, Host: a.To, ChangesHost: true, FilesOnly: true}
 }

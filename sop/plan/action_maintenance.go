@@ -21,10 +21,24 @@ func (a Downgrade) ByHand(view.View) []string {
 	return []string{shell.Sprintf("etcdctl downgrade validate %s", a.To), shell.Sprintf("etcdctl downgrade enable %s", a.To)}
 }
 
+// Effects implements Act.
+func (Downgrade) Effects(view.View) []Effect { return []Effect{ChangesStore{}} }
+
+func (Downgrade) traits() ActionTraits {
+	return ActionTraits{Kind: ActEnableDowngrade, ClassifyError: JudgeEtcdError}
+}
+
 func (a CancelDowngrade) String() string { return "cancel the downgrade" }
 
 // ByHand implements Act.
 func (a CancelDowngrade) ByHand(view.View) []string { return []string{"etcdctl downgrade cancel"} }
+
+// Effects implements Act.
+func (CancelDowngrade) Effects(view.View) []Effect { return []Effect{ChangesStore{}} }
+
+func (CancelDowngrade) traits() ActionTraits {
+	return ActionTraits{Kind: ActCancelDowngrade, ClassifyError: JudgeEtcdError}
+}
 
 // CompactTo compacts the key history up to a revision.
 type CompactTo struct {
@@ -44,6 +58,13 @@ func (a CompactTo) ByHand(v view.View) []string {
 	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl --command-timeout=30m compaction --physical %d", strings.Join(v.Endpoints(), ","), a.Revision)}
 }
 
+// Effects implements Act.
+func (CompactTo) Effects(view.View) []Effect { return []Effect{ChangesStore{}} }
+
+func (CompactTo) traits() ActionTraits {
+	return ActionTraits{Kind: ActCompact, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
+}
+
 // ClearAlarm disarms one alarm.
 type ClearAlarm struct{ Alarm view.Alarm }
 
@@ -56,6 +77,13 @@ func (a ClearAlarm) ByHand(view.View) []string {
 	return []string{"etcdctl alarm disarm   # disarms all alarms; etcdctl cannot disarm just one"}
 }
 
+// Effects implements Act.
+func (ClearAlarm) Effects(view.View) []Effect { return []Effect{ChangesStore{}} }
+
+func (ClearAlarm) traits() ActionTraits {
+	return ActionTraits{Kind: ActDisarmAlarm, Idempotent: true, ClassifyError: JudgeEtcdError}
+}
+
 // DefragMember defragments the member on a host.
 type DefragMember struct{ Host string }
 
@@ -64,4 +92,11 @@ func (a DefragMember) String() string { return "defragment the member on " + a.H
 // ByHand implements Act.
 func (a DefragMember) ByHand(v view.View) []string {
 	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl --command-timeout=30m defrag", v.ClientURL(a.Host))}
+}
+
+// Effects implements Act.
+func (a DefragMember) Effects(view.View) []Effect { return []Effect{BlocksMember{Host: a.Host}} }
+
+func (a DefragMember) traits() ActionTraits {
+	return ActionTraits{Kind: ActDefragment, Host: a.Host, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
 }

@@ -45,6 +45,15 @@ func (a AddLearner) ByHand(v view.View) []string {
 	return []string{shell.Sprintf("etcdctl member add %s --learner --peer-urls=%s", v.MemberName(a.Host), v.PeerURL(a.Host))}
 }
 
+// Effects implements Act.
+func (a AddLearner) Effects(view.View) []Effect {
+	return []Effect{ChangesMember{Host: a.Host, Change: JoinsAsLearner}}
+}
+
+func (a AddLearner) traits() ActionTraits {
+	return ActionTraits{Kind: ActAddLearner, Host: a.Host, ChangesMembership: true, AddsMember: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
+}
+
 func (a Promote) String() string { return "promote the learner on " + a.Host }
 
 // ByHand implements Act.
@@ -56,6 +65,15 @@ func (a Promote) ByHand(v view.View) []string {
 	return []string{"etcdctl member promote " + id}
 }
 
+// Effects implements Act.
+func (a Promote) Effects(view.View) []Effect {
+	return []Effect{ChangesMember{Host: a.Host, Change: BecomesVoter}}
+}
+
+func (a Promote) traits() ActionTraits {
+	return ActionTraits{Kind: ActPromote, Host: a.Host, ChangesMembership: true, AddsMember: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
+}
+
 func (a Expel) String() string {
 	if a.Host == "" {
 		return "remove member " + view.ID(a.ID)
@@ -65,6 +83,15 @@ func (a Expel) String() string {
 
 // ByHand implements Act.
 func (a Expel) ByHand(view.View) []string { return []string{"etcdctl member remove " + view.ID(a.ID)} }
+
+// Effects implements Act.
+func (a Expel) Effects(view.View) []Effect {
+	return []Effect{ChangesMember{Host: a.Host, Change: Leaves, ID: a.ID}}
+}
+
+func (a Expel) traits() ActionTraits {
+	return ActionTraits{Kind: ActRemoveMember, Host: a.Host, ChangesMembership: true, Timeout: Calling, ClassifyError: Judge}
+}
 
 func (a MoveLeader) String() string {
 	if len(a.To) > 0 {
@@ -82,6 +109,13 @@ func (a MoveLeader) ByHand(v view.View) []string {
 		to = "ID   # of the voter on " + strings.Join(a.To, " or ")
 	}
 	return []string{shell.Sprintf("ETCDCTL_ENDPOINTS=%s etcdctl move-leader ", v.ClientURL(a.From)) + to}
+}
+
+// Effects implements Act.
+func (a MoveLeader) Effects(view.View) []Effect { return []Effect{MovesLeader{From: a.From}} }
+
+func (a MoveLeader) traits() ActionTraits {
+	return ActionTraits{Kind: ActTransferLeader, Host: a.From, ChangesMembership: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
 }
 
 func (a EditInventory) String() string {
@@ -105,6 +139,16 @@ func (a EditInventory) ByHand(v view.View) []string {
 	return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), "group "+v.Wanted.Name+": "+entry)}
 }
 
+// Effects implements Act.
+func (a EditInventory) Effects(view.View) []Effect { return []Effect{EditsInventory(a)} }
+
+func (a EditInventory) traits() ActionTraits {
+	if a.Remove {
+		return ActionTraits{Kind: ActRemoveFromInventory, Host: a.Host, FilesOnly: true}
+	}
+	return ActionTraits{Kind: ActAddToInventory, Host: a.Host, FilesOnly: true}
+}
+
 func (a Remember) String() string {
 	if a.Forget {
 		return "delete the recorded cluster ID"
@@ -114,6 +158,16 @@ func (a Remember) String() string {
 
 // ByHand implements Act.
 func (a Remember) ByHand(view.View) []string { return nil }
+
+// Effects implements Act.
+func (Remember) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (a Remember) traits() ActionTraits {
+	if a.Forget {
+		return ActionTraits{Kind: ActForgetClusterID}
+	}
+	return ActionTraits{Kind: ActRecordClusterID}
+}
 
 // UpdatePeerURL gives a member another peer URL in the member list.
 type UpdatePeerURL struct {
@@ -128,4 +182,13 @@ func (a UpdatePeerURL) String() string {
 // ByHand implements Act.
 func (a UpdatePeerURL) ByHand(view.View) []string {
 	return []string{"etcdctl member update " + view.ID(a.ID) + " " + advice.QuoteArgument("--peer-urls="+a.URL)}
+}
+
+// Effects implements Act.
+func (a UpdatePeerURL) Effects(view.View) []Effect {
+	return []Effect{ChangesMember{Host: a.Host, Change: GetsPeerURL, ID: a.ID, PeerURL: a.URL}}
+}
+
+func (a UpdatePeerURL) traits() ActionTraits {
+	return ActionTraits{Kind: ActUpdatePeerURL, Host: a.Host, Idempotent: true, Timeout: Calling, ClassifyError: JudgeEtcdError}
 }

@@ -25,6 +25,15 @@ func (a ChangePassword) ByHand(view.View) []string {
 	return []string{shell.Sprintf("etcdctl user passwd %s", a.User) + "   # " + wantedPasswordOf(a.User)}
 }
 
+// Effects implements Act.
+func (a ChangePassword) Effects(view.View) []Effect {
+	return []Effect{ChangesLogin{User: a.User, ReplacesPassword: true}}
+}
+
+func (ChangePassword) traits() ActionTraits {
+	return ActionTraits{Kind: ActChangePassword, Idempotent: true, ClassifyError: JudgeEtcdError}
+}
+
 func wantedPasswordOf(user string) string { return "the password in " + PasswordVariable(user) }
 
 // AddTemporaryUser creates a user with the wanted password and the roles of its PermanentUser.
@@ -49,6 +58,13 @@ func (a AddTemporaryUser) ByHand(v view.View) []string {
 	return lines
 }
 
+// Effects implements Act.
+func (a AddTemporaryUser) Effects(view.View) []Effect { return []Effect{ChangesLogin{User: a.User}} }
+
+func (AddTemporaryUser) traits() ActionTraits {
+	return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
+}
+
 // RemoveTemporaryUser deletes a temporary user.
 type RemoveTemporaryUser struct{ User string }
 
@@ -57,6 +73,13 @@ func (a RemoveTemporaryUser) String() string { return "remove the temporary user
 // ByHand implements Act.
 func (a RemoveTemporaryUser) ByHand(view.View) []string {
 	return []string{shell.Sprintf("etcdctl user delete %s", a.User)}
+}
+
+// Effects implements Act.
+func (a RemoveTemporaryUser) Effects(view.View) []Effect { return []Effect{ChangesLogin{User: a.User}} }
+
+func (RemoveTemporaryUser) traits() ActionTraits {
+	return ActionTraits{Kind: ActRemoveUser, Idempotent: true, ClassifyError: JudgeEtcdError}
 }
 
 // ReplaceLogin replaces the login in the file of a client or of patronictl. The file keeps its owner and its mode.
@@ -68,6 +91,15 @@ func (a ReplaceLogin) String() string { return "replace the login in " + a.Path 
 func (a ReplaceLogin) ByHand(v view.View) []string {
 	comment := fmt.Sprintf("   # the user %s, with %s", a.User, wantedPasswordOf(a.User))
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", a.Path)) + comment}
+}
+
+// Effects implements Act.
+func (a ReplaceLogin) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: a.Path, Role: LoginFile, IsSecret: true}}
+}
+
+func (a ReplaceLogin) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, nil)
 }
 
 // Login returns what the file has now.
@@ -124,7 +156,7 @@ func withPatronictlLogin(content []byte, user, password string) ([]byte, error) 
 }
 
 // edit describes the change for a dry run, without quoting the file.
-func (a ReplaceLogin) edit() fileEdit {
+func (a ReplaceLogin) edit(*editReader) fileEdit {
 	changes := []string{"+ user " + a.User, "+ " + wantedPasswordOf(a.User)}
 	return fileEdit{path: a.Path, changes: changes, details: strings.Join(changes, "\n") + "\n"}
 }

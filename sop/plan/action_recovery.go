@@ -42,6 +42,13 @@ func (a RecordSeed) ByHand(view.View) []string {
 	return lines
 }
 
+// Effects implements Act.
+func (RecordSeed) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (RecordSeed) traits() ActionTraits {
+	return ActionTraits{Kind: ActRecordRestore, FilesOnly: true}
+}
+
 // SendSeededSnapshot sends a copy of a snapshot that has the keys of a recorded seed.
 type SendSeededSnapshot struct {
 	Host     string
@@ -61,6 +68,13 @@ func (a SendSeededSnapshot) ByHand(v view.View) []string {
 	return On{a.Host, a.Snapshot}.ByHand(v)
 }
 
+// Effects implements Act.
+func (a SendSeededSnapshot) Effects(v view.View) []Effect { return On{a.Host, a.Snapshot}.Effects(v) }
+
+func (a SendSeededSnapshot) traits() ActionTraits {
+	return On{a.Host, a.Snapshot}.traits()
+}
+
 // RecordDivergence adds the instances that have different WAL records to the record of a paused scope.
 type RecordDivergence struct{ Prefix string }
 
@@ -69,6 +83,13 @@ func (a RecordDivergence) String() string { return "update " + view.PauseKeys + 
 // ByHand implements Act.
 func (a RecordDivergence) ByHand(view.View) []string {
 	return []string{"# by hand, note which instances have different WAL records"}
+}
+
+// Effects implements Act.
+func (a RecordDivergence) Effects(view.View) []Effect { return []Effect{WritesKeys{Prefix: a.Prefix}} }
+
+func (RecordDivergence) traits() ActionTraits {
+	return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: judgeKeyEdit}
 }
 
 // StartPostgres has a paused Patroni start its PostgreSQL, in the role that it had.
@@ -84,6 +105,14 @@ func (a StartPostgres) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("patronictl -c %s restart SCOPE NAME", a.File))}
 }
 
+// Effects implements Act.
+func (a StartPostgres) Effects(view.View) []Effect { return []Effect{MovesPrimary{Prefix: a.Prefix}} }
+
+func (a StartPostgres) traits() ActionTraits {
+	// Patroni answers once PostgreSQL runs, so a timeout is no failure
+	return ActionTraits{Kind: ActStartPostgres, Host: a.Host, ClassifyError: judgeStart}
+}
+
 // ElectPrimary has the instance with the newest data take the leader key of a paused scope.
 type ElectPrimary struct{ Prefix string }
 
@@ -94,6 +123,15 @@ func (a ElectPrimary) String() string {
 // ByHand implements Act.
 func (a ElectPrimary) ByHand(view.View) []string {
 	return []string{"patronictl failover --candidate NAME   # only if no primary runs"}
+}
+
+// Effects implements Act.
+func (a ElectPrimary) Effects(view.View) []Effect {
+	return []Effect{WritesKeys{Prefix: a.Prefix}, MovesPrimary{Prefix: a.Prefix}}
+}
+
+func (ElectPrimary) traits() ActionTraits {
+	return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: judgeKeyEdit}
 }
 
 // PausePatroni pauses a scope in the running cluster, and stores the record of that pause.
@@ -107,6 +145,13 @@ func (a PausePatroni) String() string { return "add the pause to " + a.Prefix + 
 // ByHand implements Act.
 func (a PausePatroni) ByHand(view.View) []string { return []string{"patronictl pause --wait"} }
 
+// Effects implements Act.
+func (a PausePatroni) Effects(view.View) []Effect { return []Effect{WritesKeys{Prefix: a.Prefix}} }
+
+func (PausePatroni) traits() ActionTraits {
+	return ActionTraits{Kind: ActPausePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
+}
+
 // ResumePatroni ends the pause of a scope.
 type ResumePatroni struct{ Prefix string }
 
@@ -115,6 +160,15 @@ func (a ResumePatroni) String() string { return "remove the pause from " + a.Pre
 // ByHand implements Act.
 func (a ResumePatroni) ByHand(view.View) []string {
 	return []string{"patronictl resume   # only once the primary runs"}
+}
+
+// Effects implements Act.
+func (a ResumePatroni) Effects(view.View) []Effect {
+	return []Effect{WritesKeys{Prefix: a.Prefix, ResumesPatroni: true}}
+}
+
+func (ResumePatroni) traits() ActionTraits {
+	return ActionTraits{Kind: ActResumePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
 }
 
 // AddClientUser creates the user that some clients log in as, and a role of the same name with access
@@ -129,6 +183,13 @@ func (a AddClientUser) ByHand(view.View) []string {
 		shell.Sprintf("etcdctl role add %[1]s && etcdctl role grant-permission --prefix=true %[1]s readwrite PREFIX", a.User),
 		shell.Sprintf("etcdctl user add %[1]s && etcdctl user grant-role %[1]s %[1]s", a.User),
 	}
+}
+
+// Effects implements Act.
+func (a AddClientUser) Effects(view.View) []Effect { return []Effect{ChangesLogin{User: a.User}} }
+
+func (AddClientUser) traits() ActionTraits {
+	return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
 }
 
 // ErrKeysChanged means that an action changed nothing, because Patroni's keys were no longer as it had read them.

@@ -25,6 +25,15 @@ func (a RestorePeerURL) ByHand(view.View) []string {
 	return []string{shell.Sprintf("etcdctl member update %s --peer-urls=%s", view.ID(a.ID), a.URL)}
 }
 
+// Effects implements Act.
+func (a RestorePeerURL) Effects(view.View) []Effect {
+	return []Effect{ChangesMember{Host: a.Host, Change: GetsPeerURL, ID: a.ID, PeerURL: a.URL}}
+}
+
+func (a RestorePeerURL) traits() ActionTraits {
+	return UpdatePeerURL{ID: a.ID, Host: a.Host}.traits()
+}
+
 // DisableAuth disables authentication. Users and roles are kept.
 type DisableAuth struct{}
 
@@ -32,3 +41,10 @@ func (DisableAuth) String() string { return "disable authentication" }
 
 // ByHand implements Act.
 func (DisableAuth) ByHand(view.View) []string { return []string{advice.DisableAuth().Shell} }
+
+// Effects implements Act.
+func (DisableAuth) Effects(view.View) []Effect { return []Effect{ChangesLogin{}} }
+
+func (DisableAuth) traits() ActionTraits {
+	return ActionTraits{Kind: ActDisableAuth, Idempotent: true, ClassifyError: JudgeEtcdError}
+}

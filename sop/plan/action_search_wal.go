@@ -20,3 +20,12 @@ func (a SearchWAL) ByHand(v view.View) []string {
 	search := shell.Sprintf("pg_waldump --quiet -p %s/pg_wal -s REDO", dir)
 	return []string{CommandOnHost(v, a.Host, search) + "   # REDO as pg_controldata shows it; only the last segment may have an error"}
 }
+
+// Effects implements Act.
+func (SearchWAL) Effects(view.View) []Effect {
+	return nil // it only reads
+}
+
+func (a SearchWAL) traits() ActionTraits {
+	return ActionTraits{Kind: ActSearchWAL, Host: a.Host, ReadOnly: true, FilesOnly: true, Timeout: Saving}
+}

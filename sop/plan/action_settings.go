@@ -86,9 +86,22 @@ func (a EditSettings) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", v.LayoutOn(a.Host).Conf))}
 }
 
+// Effects implements Act.
+func (a EditSettings) Effects(v view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: v.LayoutOn(a.Host).Conf, Role: MemberFile}}
+}
+
+func (a EditSettings) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, nil)
+}
+
 // SetAsideOldData sets aside a directory from which a member's data has moved. It discards no copy of
 // the data, because the member has all of it in its new directory.
 type SetAsideOldData struct{ On }
+
+func (a SetAsideOldData) traits() ActionTraits {
+	return ActionTraits{Kind: ActSetAside, Host: a.Host, ChangesHost: true, FilesOnly: true, CommitsChange: true}
+}
 
 // RecordCopies notes in the record of a rollout which writes the copies of a stopped member's data will have.
 type RecordCopies struct{ Host string }
@@ -97,6 +110,15 @@ func (a RecordCopies) String() string { return "record the state of the data on 
 
 // ByHand implements Act.
 func (RecordCopies) ByHand(view.View) []string { return nil }
+
+// Effects implements Act.
+func (a RecordCopies) Effects(v view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: a.Write(v).Path, Role: RecordFile}}
+}
+
+func (a RecordCopies) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, nil)
+}
 
 // Write returns the record's new version.
 func (a RecordCopies) Write(v view.View) host.WriteFile {

@@ -64,6 +64,13 @@ func (a SaveSnapshot) ByHand(v view.View) []string {
 	}
 }
 
+// Effects implements Act.
+func (SaveSnapshot) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (SaveSnapshot) traits() ActionTraits {
+	return ActionTraits{Kind: ActSaveSnapshot, IsDataSource: true, ReadOnly: true, Timeout: Saving}
+}
+
 func (a BringSnapshot) String() string { return "make a snapshot of " + a.Path + " on " + a.Host }
 
 // ByHand implements Act.
@@ -75,6 +82,13 @@ func (a BringSnapshot) ByHand(v view.View) []string {
 	}
 }
 
+// Effects implements Act.
+func (BringSnapshot) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (a BringSnapshot) traits() ActionTraits {
+	return ActionTraits{Kind: ActFetchSnapshot, Host: a.Host, ReadOnly: true, FilesOnly: true, Timeout: Saving}
+}
+
 func (a NoteRestore) String() string {
 	if a.Done {
 		return "record that the restore is complete"
@@ -84,6 +98,13 @@ func (a NoteRestore) String() string {
 
 // ByHand implements Act.
 func (a NoteRestore) ByHand(view.View) []string { return nil }
+
+// Effects implements Act.
+func (NoteRestore) Effects(view.View) []Effect { return []Effect{WritesOnAdminHost{}} }
+
+func (NoteRestore) traits() ActionTraits {
+	return ActionTraits{Kind: ActRecordRestore, FilesOnly: true}
+}
 
 // BuildData restores a member's data on the admin host, and sends it to a host that has no
 // etcdutl. The host moves the data into place when all of it has arrived.
@@ -123,6 +144,13 @@ func (a BuildData) ByHand(v view.View) []string {
 		"etcdutl " + shell.Join(a.EtcdutlArgs(a.Snapshot.From, local)...),
 		shell.Sprintf("tar -cf - -C %s member | ", local) + CommandOnHost(v, a.Host, shell.Sprintf("mkdir -p %[1]s && tar -xf - -C %[1]s", d.Built)),
 	}, On{a.Host, d}.ByHand(v)...)
+}
+
+// Effects implements Act.
+func (a BuildData) Effects(v view.View) []Effect { return On{a.Host, a.Data}.Effects(v) }
+
+func (a BuildData) traits() ActionTraits {
+	return On{a.Host, a.Data}.traits()
 }
 
 // DonorChosen reports whether the user has chosen the member that gives the snapshot.

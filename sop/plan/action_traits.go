@@ -13,7 +13,7 @@ import (
 )
 
 // ActionTraits is all that the engine has to know about an action, other than how to
-// execute it (engine.execute). A new action gets one case in TraitsOfAction.
+// execute it (engine.execute). Each action declares them, beside its effects.
 type ActionTraits struct {
 	Kind ActKind
 	Host string // see HostOfAct
@@ -54,6 +54,8 @@ type ActionTraits struct {
 	ReadOnly bool
 	// IsOpaque is set if the action is a user's command or function, whose effects are not known.
 	IsOpaque bool
+	// Reboots is set if that command is the one of a runbook's step Reboot.
+	Reboots bool
 	// Idempotent is set if the action may be retried when its outcome is unknown.
 	Idempotent bool
 	// Timeout names the deadline of the action itself.
@@ -65,9 +67,12 @@ type ActionTraits struct {
 	Reobserve *view.HostPart
 }
 
-// TraitsOfAction returns the traits of an action. Nil and unknown types have no kind.
+// TraitsOfAction returns the traits of an action. Nil has no kind.
 func TraitsOfAction(a Act) ActionTraits {
-	t := declaredActionTraits(a)
+	var t ActionTraits
+	if a != nil {
+		t = a.traits()
+	}
 	if t.Timeout == Brief {
 		t.Timeout = Acting
 	}
@@ -75,138 +80,6 @@ func TraitsOfAction(a Act) ActionTraits {
 		t.ClassifyError = judgeHostError
 	}
 	return t
-}
-
-func declaredActionTraits(a Act) ActionTraits {
-	switch a := a.(type) {
-	case AddLearner:
-		return ActionTraits{Kind: ActAddLearner, Host: a.Host, ChangesMembership: true, AddsMember: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
-	case Promote:
-		return ActionTraits{Kind: ActPromote, Host: a.Host, ChangesMembership: true, AddsMember: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
-	case Expel:
-		return ActionTraits{Kind: ActRemoveMember, Host: a.Host, ChangesMembership: true, Timeout: Calling, ClassifyError: Judge}
-	case UpdatePeerURL:
-		return ActionTraits{Kind: ActUpdatePeerURL, Host: a.Host, Idempotent: true, Timeout: Calling, ClassifyError: JudgeEtcdError}
-	case RestorePeerURL:
-		return declaredActionTraits(UpdatePeerURL{ID: a.ID, Host: a.Host})
-	case DisableAuth:
-		return ActionTraits{Kind: ActDisableAuth, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case MoveLeader:
-		return ActionTraits{Kind: ActTransferLeader, Host: a.From, ChangesMembership: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
-	case Downgrade:
-		return ActionTraits{Kind: ActEnableDowngrade, ClassifyError: JudgeEtcdError}
-	case CancelDowngrade:
-		return ActionTraits{Kind: ActCancelDowngrade, ClassifyError: JudgeEtcdError}
-	case DefragMember:
-		return ActionTraits{Kind: ActDefragment, Host: a.Host, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
-	case CompactTo:
-		return ActionTraits{Kind: ActCompact, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
-	case ClearAlarm:
-		return ActionTraits{Kind: ActDisarmAlarm, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case ElectPrimary, RecordDivergence:
-		return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: judgeKeyEdit}
-	case PausePatroni:
-		return ActionTraits{Kind: ActPausePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
-	case ResumePatroni:
-		return ActionTraits{Kind: ActResumePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
-	case ChangePassword:
-		return ActionTraits{Kind: ActChangePassword, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case RemoveTemporaryUser:
-		return ActionTraits{Kind: ActRemoveUser, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case AddClientUser, AddTemporaryUser:
-		return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case StartPostgres: // Patroni answers once PostgreSQL runs, so a timeout is no failure
-		return ActionTraits{Kind: ActStartPostgres, Host: a.Host, ClassifyError: judgeStart}
-	case ChangeAuth:
-		return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
-	case CallEtcd:
-		return ActionTraits{Kind: ActCallEtcd, IsOpaque: true, ClassifyError: JudgeEtcdError}
-	case Call:
-		return ActionTraits{Kind: a.Kind, ClassifyError: JudgeEtcdError}
-
-	case SaveSnapshot:
-		return ActionTraits{Kind: ActSaveSnapshot, IsDataSource: true, ReadOnly: true, Timeout: Saving}
-	case BringSnapshot:
-		return ActionTraits{Kind: ActFetchSnapshot, Host: a.Host, ReadOnly: true, FilesOnly: true, Timeout: Saving}
-	case EditInventory:
-		if a.Remove {
-			return ActionTraits{Kind: ActRemoveFromInventory, Host: a.Host, FilesOnly: true}
-		}
-		return ActionTraits{Kind: ActAddToInventory, Host: a.Host, FilesOnly: true}
-	case Remember:
-		if a.Forget {
-			return ActionTraits{Kind: ActForgetClusterID}
-		}
-		return ActionTraits{Kind: ActRecordClusterID}
-	case NoteRestore, RecordSeed:
-		return ActionTraits{Kind: ActRecordRestore, FilesOnly: true}
-	case RecordUsers:
-		return ActionTraits{Kind: ActRecordUsers, FilesOnly: true}
-	case MakeCA:
-		return ActionTraits{Kind: ActMakeCA, FilesOnly: true}
-	case ChangeCA:
-		return ActionTraits{Kind: ActChangeCA, FilesOnly: true}
-	case IssueCert:
-		return ActionTraits{Kind: ActIssueCert, Host: a.Host, OnAdminHost: true, FilesOnly: true}
-	case RenewCert:
-		return ActionTraits{Kind: ActIssueCert, Host: a.Host, FilesOnly: true}
-
-	case SearchWAL:
-		return ActionTraits{Kind: ActSearchWAL, Host: a.Host, ReadOnly: true, FilesOnly: true, Timeout: Saving}
-	case TagPatroni:
-		return declaredActionTraits(TellPatroni{a.Host})
-	case TellPatroni:
-		return ActionTraits{Kind: ActReloadPatroni, Host: a.Host, FilesOnly: true, Idempotent: true}
-	case ReloadForLogin:
-		return declaredActionTraits(a.TellPatroni)
-	case WriteClientLogin:
-		return fileEditTraits(ActWriteFile, a.Host, nil)
-	case ReplaceLogin:
-		return fileEditTraits(ActWriteFile, a.Host, nil)
-	case Install:
-		t := fileEditTraits(ActWriteFile, a.Host, a.reobserve())
-		t.CreatesCluster = a.State == config.StateNew
-		return t
-	case InstallRenewedCert:
-		return declaredActionTraits(a.Install)
-	case Refresh:
-		t := fileEditTraits(ActRefreshEndpoints, a.Host, a.reobserve())
-		t.CommitsChange = a.AsWanted
-		return t
-	case EditSettings:
-		return fileEditTraits(ActWriteFile, a.Host, nil)
-	case CopyProgram:
-		return declaredActionTraits(On{a.ToHost, host.PutProgram{Path: a.ToPath}})
-	case SendSeededSnapshot:
-		return declaredActionTraits(On{a.Host, a.Snapshot})
-	case BuildData:
-		return declaredActionTraits(On{a.Host, a.Data})
-	case CopyFile:
-		return ActionTraits{Kind: ActWriteFile, Host: a.To, ChangesHost: true, FilesOnly: true}
-	case RestartClient:
-		return ActionTraits{Kind: ActSystemctl, Host: a.Host, ChangesHost: true, FilesOnly: true}
-	case SetAsideOldData:
-		return ActionTraits{Kind: ActSetAside, Host: a.Host, ChangesHost: true, FilesOnly: true, CommitsChange: true}
-	case RecordCopies:
-		return fileEditTraits(ActWriteFile, a.Host, nil)
-	case PutBack:
-		return fileEditTraits(ActRollBackEndpoints, a.Host, nil)
-	case WritePassword:
-		return fileEditTraits(ActWriteFile, a.Host, nil)
-	case AddLogin:
-		return fileEditTraits(ActWriteFile, a.Host, &view.HostPart{Files: []string{config.EnvPath}})
-	case CopyTarget:
-		return fileEditTraits(ActWriteFile, a.Host, nil)
-	case EditTrust:
-		return fileEditTraits(ActEditTrust, a.Host, &view.HostPart{Files: []string{a.Path}})
-	case Resign:
-		return fileEditTraits(ActReissueCert, a.Host, nil)
-	case On:
-		t := hostActionTraits(a.Act)
-		t.Host, t.ChangesHost = a.Host, true
-		return t
-	}
-	return ActionTraits{}
 }
 
 var authKinds = map[AuthVerb]ActKind{
@@ -270,7 +143,8 @@ func hostActionTraits(a host.Act) ActionTraits {
 	case host.Note:
 		return ActionTraits{Kind: ActHostLog}
 	case host.Command: // after a reboot, the member starts with whatever its files say
-		return ActionTraits{Kind: ActCommand, IsOpaque: true, StartsEtcd: a.TakesDown, Timeout: Installing}
+		reboots := slices.Equal(a.Args, []string{"systemctl", "reboot"})
+		return ActionTraits{Kind: ActCommand, IsOpaque: true, Reboots: reboots, StartsEtcd: a.TakesDown, Timeout: Installing}
 	}
 	return ActionTraits{}
 }

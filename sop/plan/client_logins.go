@@ -126,6 +126,15 @@ func (a WriteClientLogin) ByHand(v view.View) []string {
 	return append(lines, CommandOnHost(v, a.Host, shell.Sprintf("vi %s", a.Path))+comment)
 }
 
+// Effects implements Act.
+func (a WriteClientLogin) Effects(view.View) []Effect {
+	return []Effect{WritesFile{Host: a.Host, Path: a.Path, Role: LoginFile, IsSecret: true}}
+}
+
+func (a WriteClientLogin) traits() ActionTraits {
+	return fileEditTraits(ActWriteFile, a.Host, nil)
+}
+
 // Login returns what the client has now.
 func (a WriteClientLogin) Login(v view.View) (ClientCredentials, error) {
 	for _, c := range ClientLoginsOn(v, v.HostOrZero(a.Host)) {
@@ -155,7 +164,8 @@ func (a WriteClientLogin) changesAccess(v view.View, w host.WriteFile) bool {
 }
 
 // edit describes the change for a dry run. It quotes nothing of the file, which has other secrets too.
-func (a WriteClientLogin) edit(v view.View) fileEdit {
+func (a WriteClientLogin) edit(r *editReader) fileEdit {
+	v := r.view
 	w, err := a.Write(v)
 	if err != nil { // a safeguard reports it
 		return fileEdit{path: a.Path}

@@ -26,6 +26,11 @@ type fileEdit struct {
 	details string   // the lines for Plan.Text, without secrets; may be empty
 }
 
+// A fileEditor is an action that makes its content when it runs, and can tell a dry run what will change.
+type fileEditor interface {
+	edit(r *editReader) fileEdit
+}
+
 // An editReader finds the edits of a plan's steps. It must see the steps in order.
 type editReader struct {
 	render    ConfRenderer
@@ -42,28 +47,15 @@ func newEditReader(p Plan, v view.View) *editReader {
 
 // editOf returns the edit that a step makes, if it makes one.
 func (r *editReader) editOf(s Step) fileEdit {
-	defer r.changed.apply(s.Act)
-	switch a := s.Act.(type) {
-	case AddLearner, Expel:
-		r.changedMembers = append(r.changedMembers, HostOfAct(a))
-	case EditInventory:
-		return r.inventoryEdit(a)
-	case Refresh:
-		return r.endpointEdit(a)
-	case Install:
-		if a.File == view.Conf && r.exists(a.Host, InstallPath(a)) {
-			return r.replacedConf(a)
-		}
-	case EditSettings:
-		return r.editedConf(a)
-	case WriteClientLogin:
-		return a.edit(r.view)
-	case ReplaceLogin:
-		return a.edit()
-	case On:
-		if write, ok := a.Act.(host.WriteFile); ok {
-			return r.writtenFile(a.Host, write)
-		}
+	defer r.changed.apply(s.Act, r.view)
+	if e, _ := EffectOf[ChangesMember](s.Act, r.view); e.Change == JoinsAsLearner || e.Change == Leaves {
+		r.changedMembers = append(r.changedMembers, e.Host)
+	}
+	if a, describesItself := s.Act.(fileEditor); describesItself {
+		return a.edit(r)
+	}
+	if write, _ := EffectOf[WritesFile](s.Act, r.view); write.Content != nil {
+		return r.writtenFile(s, write)
 	}
 	return fileEdit{}
 }
@@ -95,12 +87,23 @@ func (r *editReader) endpointEdit(a Refresh) fileEdit {
 	return edit
 }
 
-func (r *editReader) writtenFile(name string, write host.WriteFile) (edit fileEdit) {
-	if !write.Secret && r.exists(name, write.Path) {
-		edit = editBetween(write.Path, r.file(name, write.Path).Content, write.Content)
+// writtenFile shows the whole content of a user's file if the old one is not known. What a built-in step
+// creates is a copy or a record, and its title says so.
+func (r *editReader) writtenFile(s Step, write WritesFile) (edit fileEdit) {
+	switch {
+	case write.IsSecret:
+	case r.exists(write.Host, write.Path):
+		before := r.file(write.Host, write.Path).Content
+		edit = editBetween(write.Path, before, write.Content)
+		if !s.ID.Known() {
+			edit.details = diff.Masked(write.Path, before, write.Content)
+		}
+	case !s.ID.Known():
+		edit.details = diff.Masked(write.Path, nil, write.Content)
+		edit.changes = diff.Brief(edit.details)
 	}
-	if write.Path == r.view.LayoutOn(name).Conf {
-		r.view = view.WithEditedConf(r.view, name, write.Content)
+	if write.Path == r.view.LayoutOn(write.Host).Conf {
+		r.view = view.WithEditedConf(r.view, write.Host, write.Content)
 	}
 	return edit
 }
@@ -188,4 +191,17 @@ func (r *editReader) inventoryEdit(a EditInventory) (edit fileEdit) {
 	}
 	r.inventory = after
 	return edit
+}
+
+func (a EditInventory) edit(r *editReader) fileEdit { return r.inventoryEdit(a) }
+
+func (a Refresh) edit(r *editReader) fileEdit { return r.endpointEdit(a) }
+
+func (a EditSettings) edit(r *editReader) fileEdit { return r.editedConf(a) }
+
+func (a Install) edit(r *editReader) fileEdit {
+	if a.File != view.Conf || !r.exists(a.Host, InstallPath(a)) {
+		return fileEdit{}
+	}
+	return r.replacedConf(a)
 }

@@ -34,21 +34,22 @@ func (p Plan) ListText(v view.View, o Outlook, withDetails bool, waived ...strin
 		text = p.Details(v, waived...)
 	}
 	stages, checks := markSteps(p, v), p.failedChecks(v, waived)
-	return strings.TrimSuffix(text, p.outcomeText(v, stages, checks)) + o.text(v, stages, checks)
+	return strings.TrimSuffix(text, Outlook{}.text(v, stages, checks)) + o.text(v, stages, checks)
 }
 
+// text returns the last lines of a dry run. They follow from the effects of the plan's actions.
 func (o Outlook) text(v view.View, stages [][]markedStep, checks []failedCheck) string {
 	steps := slices.DeleteFunc(slices.Concat(stages...), func(s markedStep) bool { return s.mark == markDone })
-	var open []Step
-	var listed []Act
+	var open, listed []Step
 	for _, s := range steps {
 		open = append(open, s.Step)
 		isRebootWithoutMember := TakesDown(s.Act) && !v.IsMemberHost(HostOfAct(s.Act))
-		if s.Act != nil && s.possibleRestart() == "" && !isRebootWithoutMember {
-			listed = append(listed, s.Act)
+		if s.possibleRestart() == "" && !isRebootWithoutMember {
+			listed = append(listed, s.Step)
 		}
 	}
-	restarts, stops := interruptedServices(listed)
+	restarts, stops := interruptedServices(listed, v)
+	unknown := o.unknownSteps(open, v)
 	var b strings.Builder
 	row := func(label, text string) {
 		if text != "" {
@@ -59,10 +60,10 @@ func (o Outlook) text(v view.View, stages [][]markedStep, checks []failedCheck) 
 		row("not planned: ", step)
 	}
 	row("reboots: ", JoinFirstFew(o.rebootedHosts()))
-	row("restarts: ", o.restartsText(restarts)+reloadsText(steps))
+	row("restarts: ", o.restartsText(restarts, unknown)+reloadsText(steps))
 	row("may restart: ", possibleRestarts(steps))
 	row("stops: ", stops)
-	row("PostgreSQL: ", o.postgresText(v, open, checks))
+	row("PostgreSQL: ", o.postgresText(v, open, checks, unknown))
 	row("root would add: ", whatRootAdds(steps, checks))
 	if deciding, _ := splitDeciding(checks); len(deciding) > 0 || len(o.Unplanned)+len(o.Doubts) == 0 {
 		return b.String() + resultText(checks)
@@ -82,7 +83,7 @@ func (o Outlook) rebootedHosts() (hosts []string) {
 }
 
 // restartsText adds what the reboots take down to the restarts of the other actions, which have the members.
-func (o Outlook) restartsText(ofActions string) string {
+func (o Outlook) restartsText(ofActions, unknown string) string {
 	var all, services []string
 	if ofActions != "" {
 		all = append(all, ofActions)
@@ -99,13 +100,13 @@ func (o Outlook) restartsText(ofActions string) string {
 			all = append(all, service+" on "+JoinFirstFew(hostsOf[service]))
 		}
 	}
-	if len(o.Unplanned) > 0 {
-		all = append(all, "unknown for the steps that are not planned")
+	if unknown != "" {
+		all = append(all, "unknown for "+unknown)
 	}
 	return textfmt.OrNone(strings.Join(all, "; "))
 }
 
-func (o Outlook) postgresText(v view.View, steps []Step, checks []failedCheck) string {
+func (o Outlook) postgresText(v view.View, steps []Step, checks []failedCheck, unknown string) string {
 	text := postgresEffect(v, steps, checks)
 	if len(v.Wanted.Postgres) == 0 {
 		return text
@@ -115,8 +116,8 @@ func (o Outlook) postgresText(v view.View, steps []Step, checks []failedCheck) s
 		text = "the reboot of " + JoinFirstFew(primaries) + " stops a primary, unless an earlier step has moved it. " +
 			"Apart from that, for " + text
 	}
-	if len(o.Unplanned) > 0 {
-		text = "unknown for the steps that are not planned. In the others, " + text
+	if unknown != "" {
+		text = "unknown for " + unknown + ". In the other steps, " + text
 	}
 	return text
 }
@@ -133,4 +134,17 @@ func InventorySettings(v view.View) map[string]string {
 // InventoryIdentity returns the address, the member's name and the URLs that the inventory gives a host.
 func InventoryIdentity(v view.View, name string) []string {
 	return append(identityOn(v, name), v.Spec(name).Addr)
+}
+
+// unknownSteps names the steps whose effects are not known. It is empty if there are none.
+// A reboot is a command too, but Reboots has its effects.
+func (o Outlook) unknownSteps(steps []Step, v view.View) string {
+	var all []string
+	if slices.ContainsFunc(steps, func(s Step) bool { return HasEffect[Opaque](s.Act, v) && !IsReboot(s.Act) }) {
+		all = append(all, "your own commands and functions")
+	}
+	if len(o.Unplanned) > 0 {
+		all = append(all, "the steps that are not planned")
+	}
+	return strings.Join(all, ", and for ")
 }

@@ -32,13 +32,13 @@ func markSteps(p Plan, v view.View) [][]markedStep {
 		for _, s := range stage.Steps {
 			m := markNow(s, v)
 			switch {
-			case m == markDone && changed.undo(s):
+			case m == markDone && changed.undo(s, v):
 				m = markPending
-			case changed.createdDirectoryOf(s):
+			case changed.createdDirectoryOf(s, v):
 				m = markDone
 			}
 			if m == markPending {
-				changed.apply(s.Act)
+				changed.apply(s.Act, v)
 			}
 			stages[i] = append(stages[i], markedStep{s, m})
 		}
@@ -92,29 +92,29 @@ const (
 type hostStates map[hostProperty]bool
 
 // undo reports whether the earlier steps leave a step something to do.
-func (h hostStates) undo(s Step) bool {
+func (h hostStates) undo(s Step, v view.View) bool {
 	if s.Act == nil { // a wait applies to the member that has started since
 		return h[hostProperty{host: s.Host, kind: etcdRuns}]
 	}
 	if s.ID == StepRestartVIPManager { // it still watches the old cluster
 		return h[hostProperty{kind: clusterIsNew}]
 	}
-	property, wanted, known := propertySetBy(s.Act)
+	property, wanted, known := propertySetBy(s.Act, v)
 	state, changed := h[property]
 	return known && changed && state != wanted
 }
 
 // createdDirectoryOf reports whether an earlier step creates the directory that a step would create.
-func (h hostStates) createdDirectoryOf(s Step) bool {
-	property, _, known := propertySetBy(s.Act)
-	return known && property.kind == directoryExists && h[property]
+func (h hostStates) createdDirectoryOf(s Step, v view.View) bool {
+	dir, makes := EffectOf[MakesDir](s.Act, v)
+	return makes && h[hostProperty{dir.Host, directoryExists, dir.Path}]
 }
 
-func (h hostStates) apply(a Act) {
+func (h hostStates) apply(a Act, v view.View) {
 	if TraitsOfAction(a).CreatesCluster {
 		h[hostProperty{kind: clusterIsNew}] = true
 	}
-	property, state, known := propertySetBy(a)
+	property, state, known := propertySetBy(a, v)
 	if !known {
 		return
 	}
@@ -125,34 +125,37 @@ func (h hostStates) apply(a Act) {
 }
 
 // propertySetBy returns the property that an action sets, and its state afterwards.
-func propertySetBy(a Act) (property hostProperty, state, known bool) {
-	t := TraitsOfAction(a)
-	if t.IsOpaque {
+func propertySetBy(a Act, v view.View) (property hostProperty, state, known bool) {
+	if a == nil || HasEffect[Opaque](a, v) {
 		return hostProperty{}, false, false
 	}
-	if t.StartsEtcd || t.Kind == ActStopEtcd {
-		return hostProperty{host: t.Host, kind: etcdRuns}, t.StartsEtcd, true
-	}
-	if install, ok := a.(Install); ok {
-		return hostProperty{t.Host, fileExists, InstallPath(install)}, true, true
-	}
-	on, _ := a.(On)
-	switch act := on.Act.(type) {
-	case host.WriteFile:
-		return hostProperty{t.Host, fileExists, act.Path}, true, true
-	case host.MakeDir:
-		return hostProperty{t.Host, directoryExists, act.Path}, true, true
-	case host.RemoveFile:
-		return hostProperty{t.Host, fileExists, act.Path}, false, true
-	case host.Systemctl:
-		switch act.Verb {
-		case host.Enable, host.Disable:
-			return hostProperty{t.Host, unitIsEnabled, act.Unit}, act.Verb == host.Enable, true
-		case host.Mask, host.Unmask:
-			return hostProperty{t.Host, unitIsMasked, act.Unit}, act.Verb == host.Mask, true
-		case host.DaemonReload:
-			return hostProperty{host: t.Host, kind: unitFilesAreLoaded}, true, true
+	for _, effect := range a.Effects(v) {
+		switch e := effect.(type) {
+		case WritesFile:
+			if editsOnly := e.Role == EndpointFile || e.Role == LoginFile || e.Role == RecordFile; !editsOnly {
+				return hostProperty{e.Host, fileExists, e.Path}, true, true
+			}
+		case RemovesFile:
+			return hostProperty{e.Host, fileExists, e.Path}, false, true
+		case MakesDir:
+			return hostProperty{e.Host, directoryExists, e.Path}, true, true
+		case ChangesUnit:
+			return propertyOfUnit(e)
 		}
+	}
+	return hostProperty{}, false, false
+}
+
+func propertyOfUnit(e ChangesUnit) (property hostProperty, state, known bool) {
+	switch e.Verb {
+	case host.Start, host.Restart, host.Stop:
+		return hostProperty{host: e.Host, kind: etcdRuns}, e.Starts(), e.IsEtcd
+	case host.Enable, host.Disable:
+		return hostProperty{e.Host, unitIsEnabled, e.Unit}, e.Verb == host.Enable, true
+	case host.Mask, host.Unmask:
+		return hostProperty{e.Host, unitIsMasked, e.Unit}, e.Verb == host.Mask, true
+	case host.DaemonReload:
+		return hostProperty{host: e.Host, kind: unitFilesAreLoaded}, true, true
 	}
 	return hostProperty{}, false, false
 }

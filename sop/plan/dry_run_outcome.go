@@ -6,37 +6,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
-
-// outcomeText returns the last lines of a dry run. They follow from the plan's actions alone.
-func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedCheck) string {
-	steps := slices.DeleteFunc(slices.Concat(stages...), func(s markedStep) bool { return s.mark == markDone })
-	var open []Step
-	var listed []Act
-	for _, s := range steps {
-		open = append(open, s.Step)
-		if s.Act != nil && s.possibleRestart() == "" {
-			listed = append(listed, s.Act)
-		}
-	}
-	restarts, stops := interruptedServices(listed)
-	var b strings.Builder
-	for _, row := range [][2]string{
-		{"restarts: ", textfmt.OrNone(restarts) + reloadsText(steps)},
-		{"may restart: ", possibleRestarts(steps)},
-		{"stops: ", stops},
-		{"PostgreSQL: ", postgresEffect(v, open, checks)},
-		{"root would add: ", whatRootAdds(steps, checks)},
-	} {
-		if row[1] != "" {
-			b.WriteString(textfmt.WrapText(row[0], "  ", textfmt.Plain(row[1], false)))
-		}
-	}
-	return b.String() + resultText(checks)
-}
 
 // resultText is the result of a dry run. Under it is what the deciding safeguards have found. It
 // names each of them once.
@@ -90,38 +62,22 @@ func reloadsText(steps []markedStep) string {
 		", which also activates any other change in its file"
 }
 
-// SystemctlOf returns the call of systemctl that an action makes, if any.
-func SystemctlOf(a Act) (call host.Systemctl, isClient bool) {
-	if client, ok := a.(RestartClient); ok {
-		call, _ = client.Act.(host.Systemctl)
-		return call, true
-	}
-	if TakesDown(a) {
-		return host.Systemctl{Verb: host.Restart}, false
-	}
-	on, _ := a.(On)
-	call, _ = on.Act.(host.Systemctl)
-	return call, KindOf(a) == ActSystemctl
-}
-
-// interruptedServices lists the services that some actions restart, and those that they leave stopped.
-func interruptedServices(acts []Act) (restarts, stops string) {
+// interruptedServices lists the services that some steps restart, and those that they leave stopped.
+func interruptedServices(steps []Step, v view.View) (restarts, stops string) {
 	type service struct{ name, host string }
 	var order []service
 	runsAgain := map[service]bool{}
-	for _, a := range acts {
-		call, isClient := SystemctlOf(a)
-		s := service{"etcd", HostOfAct(a)}
-		if isClient {
-			s.name = strings.TrimSuffix(call.Unit, ".service")
+	for _, unit := range EffectsIn[ChangesUnit](steps, v) {
+		s := service{strings.TrimSuffix(unit.Unit, ".service"), unit.Host}
+		if unit.IsEtcd {
+			s.name = "etcd"
 		}
 		_, wasInterrupted := runsAgain[s]
-		interrupts := call.Verb == host.Stop || call.Verb == host.Restart
-		if interrupts && !wasInterrupted {
+		if unit.EndsProcess() && !wasInterrupted {
 			order = append(order, s)
 		}
-		if interrupts || call.Verb == host.Start && wasInterrupted {
-			runsAgain[s] = call.Verb != host.Stop
+		if unit.EndsProcess() || (unit.Starts() && wasInterrupted) {
+			runsAgain[s] = unit.Starts()
 		}
 	}
 	list := func(again bool) string {
@@ -161,6 +117,9 @@ func postgresEffect(v view.View, steps []Step, checks []failedCheck) string {
 		effect = "its units depend on etcd's, and would go down with it"
 	case !v.Votes().HasQuorum():
 		effect = "no failover is possible until etcd has a quorum"
+	case !EndsQuorum(steps, v) && len(vacatedHosts(steps, v)) > 0:
+		effect = "etcd keeps its quorum; a switchover moves each primary away from " + JoinFirstFew(vacatedHosts(steps, v)) +
+			", and ends its sessions"
 	case !EndsQuorum(steps, v):
 		effect = "etcd keeps its quorum; a run checks that the primary stays"
 	case has(ActPausePatroni) || arePrimariesPaused(v):
@@ -192,4 +151,12 @@ func arePrimariesPaused(v view.View) bool {
 		}
 	}
 	return true
+}
+
+// vacatedHosts returns the hosts from which some steps move each primary.
+func vacatedHosts(steps []Step, v view.View) (hosts []string) {
+	for _, move := range EffectsIn[MovesPrimary](steps, v) {
+		hosts = textfmt.AppendNew(hosts, move.From)
+	}
+	return hosts
 }

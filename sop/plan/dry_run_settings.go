@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -39,17 +38,13 @@ func (r *editReader) changedSettings(a Act) map[string]string {
 
 // writtenConf returns what an action writes over a member's configuration file, or nil.
 func (r *editReader) writtenConf(a Act) []byte {
-	switch a := a.(type) {
-	case On:
-		write, _ := a.Act.(host.WriteFile)
-		if write.Path != "" && write.Path == r.view.LayoutOn(a.Host).Conf {
-			return write.Content
-		}
-	case EditSettings:
-		if r.render != nil {
-			write, _ := r.render(a, r.view) // a safeguard reports the error
-			return write.Content
-		}
+	write, writes := EffectOf[WritesFile](a, r.view)
+	switch {
+	case !writes || write.Path != r.view.LayoutOn(write.Host).Conf:
+		return nil
+	case write.Role == MemberFile && r.render != nil:
+		rendered, _ := r.render(a, r.view) // a safeguard reports the error
+		return rendered.Content
 	}
-	return nil
+	return write.Content
 }

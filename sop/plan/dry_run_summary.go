@@ -30,7 +30,7 @@ func (p Plan) Summary(v view.View, waived ...string) string {
 	for _, group := range groupStages(p, v, stages) {
 		b.WriteString(group.text())
 	}
-	return b.String() + p.outcomeText(v, stages, checks)
+	return b.String() + Outlook{}.text(v, stages, checks)
 }
 
 // A stageGroup is one stage, or the stages that do the same for one host after another.
@@ -58,18 +58,22 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 	for i, stage := range p.Stages {
 		title, name := splitTitle(stage, p.Subjects)
 		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
-			title[len(title)-1] += " (" + stageSkipReason(stage, v) + ")"
+			reason := stageSkipReason(stage, v)
+			if reason == NothingToChange {
+				continue
+			}
+			title[len(title)-1] += " (" + reason + ")"
 		}
-		at := slices.IndexFunc(groups, func(g *stageGroup) bool { return slices.Equal(g.title, title) })
-		if at < 0 {
-			at, groups = len(groups), append(groups, &stageGroup{title: title})
+		g := groupFor(groups, title, name)
+		if g == nil {
+			g = &stageGroup{title: title}
+			groups = append(groups, g)
 		}
-		g := groups[at]
 		g.numbers = append(g.numbers, strconv.Itoa(i+1))
 		g.hosts = textfmt.AppendNew(g.hosts, name)
 		for _, s := range stages[i] {
 			isChange := s.Act != nil || s.IsPlaceholder
-			if isChange && s.mark != markDone && !isLeftToDetails(s.Step) && s.possibleRestart() == "" {
+			if isChange && s.mark != markDone && !isLeftToDetails(s.Step, v) && s.possibleRestart() == "" {
 				g.add(stage, s, edits.editOf(s.Step))
 			}
 		}
@@ -101,9 +105,9 @@ func stageSkipReason(stage Stage, v view.View) string {
 }
 
 // isLeftToDetails reports whether a step only serves the one beside it, or is named in the last lines.
-func isLeftToDetails(s Step) bool {
-	call, _ := SystemctlOf(s.Act)
-	servesAnother := call.Verb == host.DaemonReload || call.Verb == host.ResetFailed || s.ID == StepMakeDropInDir
+func isLeftToDetails(s Step, v view.View) bool {
+	unit, _ := EffectOf[ChangesUnit](s.Act, v)
+	servesAnother := unit.Verb == host.DaemonReload || unit.Verb == host.ResetFailed || s.ID == StepMakeDropInDir
 	return servesAnother || KindOf(s.Act) == ActReloadPatroni
 }
 
@@ -199,4 +203,18 @@ func JoinFirstFew(hosts []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), len(hosts)-most)
 	}
 	return strings.Join(hosts, ", ")
+}
+
+// groupFor returns the group that a stage can join, or nil. A stage is never listed above one that comes
+// before it on the same host or for the whole cluster, such as a restart above its switchover.
+func groupFor(groups []*stageGroup, title []string, name string) *stageGroup {
+	for _, g := range slices.Backward(groups) {
+		if slices.Equal(g.title, title) {
+			return g
+		}
+		if len(g.hosts) == 0 || name == "" || slices.Contains(g.hosts, name) {
+			return nil
+		}
+	}
+	return nil
 }

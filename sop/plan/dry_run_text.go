@@ -22,7 +22,7 @@ func (p Plan) Details(v view.View, waived ...string) string {
 	deciding, others := splitDeciding(checks)
 	switch {
 	case !p.Empty():
-		return legend + p.body(v, others) + p.outcomeText(v, markSteps(p, v), checks)
+		return legend + p.body(v, others) + Outlook{}.text(v, markSteps(p, v), checks)
 	case len(deciding) > 0:
 		return p.body(v, others) + resultText(checks)
 	}

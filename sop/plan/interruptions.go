@@ -1,27 +1,21 @@
 package plan
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/etcdrill/etcdrill/internal/textfmt"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // IsEtcdUnit reports whether an action is about this cluster's unit. A user's own procedure may restart
-// any other service. A command that takes the member down counts as a restart of its unit.
-func IsEtcdUnit(v view.View, on On) bool {
-	s, ok := on.Act.(host.Systemctl)
-	isNamed := ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(v.UnitName(on.Host), ".service")
-	return isNamed || TakesDown(on)
+// any other service.
+func IsEtcdUnit(v view.View, a Act) bool {
+	unit, _ := EffectOf[ChangesUnit](a, v)
+	return unit.IsEtcd
 }
 
 // TakesDown reports whether an action is a user's command that takes the member or its host down.
 func TakesDown(a Act) bool {
-	on, _ := a.(On)
-	command, _ := on.Act.(host.Command)
-	return command.TakesDown
+	t := TraitsOfAction(a)
+	return t.IsOpaque && t.StartsEtcd
 }
 
 // RestartsEtcd reports whether an action is a restart of etcd, or has the rules of one.
@@ -29,13 +23,13 @@ func RestartsEtcd(a Act) bool { return KindOf(a) == ActRestartEtcd || TakesDown(
 
 // StopsOrRestartsEtcd reports whether an action ends the process of etcd's unit.
 func StopsOrRestartsEtcd(v view.View, a Act) bool {
-	on, _ := a.(On)
-	return IsEtcdUnit(v, on) && (KindOf(a) == ActStopEtcd || RestartsEtcd(a))
+	unit, _ := EffectOf[ChangesUnit](a, v)
+	return unit.IsEtcd && unit.EndsProcess()
 }
 
 // Interrupts reports whether an action stops, restarts or blocks the member on its host.
 func Interrupts(v view.View, a Act) bool {
-	return StopsOrRestartsEtcd(v, a) || KindOf(a) == ActDefragment
+	return StopsOrRestartsEtcd(v, a) || HasEffect[BlocksMember](a, v)
 }
 
 // InterruptedAtOnce returns the hosts of one step, and of the interruptions that run in parallel with it.
@@ -59,40 +53,18 @@ func InterruptedAtOnce(v view.View, steps []Step, at int) (hosts []string) {
 
 // EndsQuorum reports whether one of some steps leaves fewer than a majority of the voters in service.
 func EndsQuorum(steps []Step, v view.View) bool {
-	serves := map[string]bool{} // by the host of each voter
-	for _, m := range v.Voters() {
-		serves[v.HostOf(m)] = v.CountsForQuorum(m)
-	}
-	hasQuorumWithout := func(away ...string) bool {
-		left := 0
-		for name, isServing := range serves {
-			if isServing && !slices.Contains(away, name) {
-				left++
-			}
+	for at := range Walk(steps, v) {
+		removesVoter := len(at.After.Voters) < len(at.Before.Voters)
+		if removesVoter && !at.After.HasQuorumWithout() {
+			return true
 		}
-		return left >= view.Quorum(len(serves))
-	}
-	for i, s := range steps {
-		t := TraitsOfAction(s.Act)
-		on, _ := s.Act.(On)
-		_, isVoter := serves[t.Host]
-		switch {
-		case t.Kind == ActPromote:
-			serves[t.Host] = true
-		case !isVoter:
-		case t.Kind == ActRemoveMember:
-			delete(serves, t.Host)
-			if !hasQuorumWithout() {
-				return true
-			}
-		case Interrupts(v, s.Act):
-			if serves[t.Host] && !hasQuorumWithout(InterruptedAtOnce(v, steps, i)...) {
-				return true
-			}
-			serves[t.Host] = t.Kind != ActStopEtcd
-		case t.StartsEtcd && IsEtcdUnit(v, on):
-			serves[t.Host] = true
+		interruptsVoter := Interrupts(v, at.Step.Act) && at.Before.Serves(HostOfAct(at.Step.Act))
+		if interruptsVoter && !at.Before.HasQuorumWithout(InterruptedAtOnce(v, steps, at.Index)...) {
+			return true
 		}
 	}
 	return false
 }
+
+// IsReboot reports whether an action reboots its host, as the step Reboot of a runbook does.
+func IsReboot(a Act) bool { return TraitsOfAction(a).Reboots }

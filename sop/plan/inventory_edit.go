@@ -19,7 +19,7 @@ func (p Plan) Patch(v view.View) (string, error) {
 	if v.Inventory.Edit == "none" {
 		return "", nil
 	}
-	edits := slices.DeleteFunc(InventoryEdits(p), func(a EditInventory) bool {
+	edits := slices.DeleteFunc(InventoryEdits(p, v), func(a EditInventory) bool {
 		return a.Remove && ManualRemovalHint(v, a.Host) != ""
 	})
 	if len(edits) == 0 {
@@ -55,14 +55,13 @@ func (p Plan) Patch(v view.View) (string, error) {
 
 // InventoryEdits returns a plan's changes to the inventory. The additions come first, because the last host of
 // a group cannot be removed.
-func InventoryEdits(p Plan) []EditInventory {
+func InventoryEdits(p Plan, v view.View) []EditInventory {
 	var additions, removals []EditInventory
-	for _, s := range p.Steps() {
-		switch a, edits := s.Act.(EditInventory); {
-		case edits && a.Remove:
-			removals = append(removals, a)
-		case edits:
-			additions = append(additions, a)
+	for _, e := range EffectsIn[EditsInventory](p.Steps(), v) {
+		if e.Remove {
+			removals = append(removals, EditInventory(e))
+		} else {
+			additions = append(additions, EditInventory(e))
 		}
 	}
 	return append(additions, removals...)

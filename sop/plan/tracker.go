@@ -39,11 +39,23 @@ type Call struct {
 	Summary string // in the imperative and in lower case
 	Manual  string // the equivalent command
 	Func    func(ctx context.Context, v view.View) error
-	// Vacates is the host from which the call moves each PostgreSQL primary, if it does.
-	Vacates string
+	// Declared is what Func changes. Without it, the call is opaque.
+	Declared []Effect
 }
 
 func (a Call) String() string { return a.Summary }
 
 // ByHand implements Act.
 func (a Call) ByHand(view.View) []string { return []string{a.Manual} }
+
+// Effects implements Act.
+func (a Call) Effects(view.View) []Effect {
+	if a.Declared == nil {
+		return []Effect{Opaque{}}
+	}
+	return a.Declared
+}
+
+func (a Call) traits() ActionTraits {
+	return ActionTraits{Kind: a.Kind, ClassifyError: JudgeEtcdError}
+}

@@ -44,9 +44,9 @@ func changedAccounts(v view.View) []plan.Account {
 
 // endsPatronisPassword reports whether a step changes a password that a Patroni has.
 func endsPatronisPassword(v view.View, s plan.Step) bool {
-	change, changesPassword := s.Act.(plan.ChangePassword)
+	login, _ := plan.EffectOf[plan.ChangesLogin](s.Act, v)
 	isPatroni := func(c plan.ClientCredentials) bool { return c.Client.Kind == clients.Patroni }
-	return changesPassword && slices.ContainsFunc(plan.AccountOf(v, change.User).Clients, isPatroni)
+	return login.ReplacesPassword && slices.ContainsFunc(plan.AccountOf(v, login.User).Clients, isPatroni)
 }
 
 // needsTemporaryUser reports whether the clients have to switch to a temporary user, or back from one.

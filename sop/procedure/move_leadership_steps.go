@@ -102,7 +102,7 @@ func WithTransfersBeforePeerURLs(pl plan.Plan, v view.View) plan.Plan {
 	for i, stage := range pl.Stages {
 		var steps []plan.Step
 		for _, s := range stage.Steps {
-			if update, changesURL := s.Act.(plan.UpdatePeerURL); changesURL {
+			if update, _ := plan.EffectOf[plan.ChangesMember](s.Act, v); update.Change == plan.GetsPeerURL {
 				m, _ := v.ByID(update.ID)
 				listedAt := v.HostOf(m)
 				transfer := transferIfLeader(listedAt, s.Until, guard.QuorumHolds(), hasTransferee(listedAt))

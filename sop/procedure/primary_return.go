@@ -78,7 +78,7 @@ func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 		if grantsAccess(v, s) {
 			repair.GrantsAccess = true
 		}
-		if repair.GrantsAccess || plan.TLSFileOf(s.Act) != "" {
+		if repair.GrantsAccess || plan.TLSFileOf(s.Act, v) != "" {
 			repair.MayEndLockout = true
 		}
 	}
@@ -94,7 +94,7 @@ func mayLetPatroniIn(v view.View, s plan.Step) bool {
 	if len(v.Alarms()) > 0 {
 		return t.Kind == plan.ActDisarmAlarm
 	}
-	return t.StartsEtcd || plan.TLSFileOf(s.Act) != "" || grantsAccess(v, s)
+	return t.StartsEtcd || plan.TLSFileOf(s.Act, v) != "" || grantsAccess(v, s)
 }
 
 // waitsForElection is true if the members may have been started already, at boot or by an interrupted run.

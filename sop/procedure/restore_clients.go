@@ -108,7 +108,7 @@ func (p Restore) addPostgresSteps(pl *plan.Plan, v view.View, record view.Restor
 	v = asRecorded(v, record)
 	var first, last []plan.Step
 	for _, s := range judgedAsRecorded(updates, record) {
-		if _, isEdit := s.Act.(plan.Refresh); isEdit && len(record.Stranded) > 0 {
+		if plan.KindOf(s.Act) == plan.ActRefreshEndpoints && len(record.Stranded) > 0 {
 			first = append(first, s)
 		} else {
 			last = append(last, s)

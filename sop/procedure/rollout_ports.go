@@ -265,13 +265,11 @@ func (r rollout) reloadPatroni(v view.View, closing []memberChange) []plan.Stage
 func oldPortWarnings(v view.View, pl plan.Plan) (all []advice.Note) {
 	updated := map[[2]string]bool{}
 	for _, s := range pl.Steps() {
-		switch a := s.Act.(type) {
-		case plan.Refresh:
-			if s.Until(v) != nil || a.File == view.Conf {
-				updated[[2]string{a.Host, plan.RefreshPath(a)}] = true
+		for _, e := range plan.EffectsOf[plan.WritesFile](s.Act, v) {
+			hasPort := e.Role == plan.EndpointFile || e.Role == plan.MemberFile
+			if hasPort && (e.Path == v.LayoutOn(e.Host).Conf || s.Until(v) != nil) {
+				updated[[2]string{e.Host, e.Path}] = true
 			}
-		case plan.EditSettings:
-			updated[[2]string{a.Host, v.LayoutOn(a.Host).Conf}] = true
 		}
 	}
 	for _, h := range v.Hosts {

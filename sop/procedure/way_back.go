@@ -91,19 +91,10 @@ func commandBack(p plan.Procedure, began, remaining plan.Plan, v view.View) advi
 // hasDeadVoterLeft reports whether a relocation has not got past the removal of its dead voters. It has
 // then added nothing, and the way back must not remove them either.
 func hasDeadVoterLeft(back advice.Command, began plan.Plan, v view.View) bool {
-	return slices.ContainsFunc(removalsOf(began), func(e plan.Expel) bool {
+	return slices.ContainsFunc(plan.MembersThat(plan.Leaves, began.Steps(), v), func(e plan.ChangesMember) bool {
 		m, listed := v.ByID(e.ID)
 		return listed && !m.Learner && !slices.Contains(votersAfter(back), e.Host)
 	})
-}
-
-func removalsOf(pl plan.Plan) (all []plan.Expel) {
-	for _, s := range pl.Steps() {
-		if e, ok := s.Act.(plan.Expel); ok {
-			all = append(all, e)
-		}
-	}
-	return all
 }
 
 // lostMembers describes the members that a call does not bring back as they were.
@@ -115,7 +106,7 @@ func lostMembers(p plan.Procedure, back advice.Command, began plan.Plan, v view.
 	if IsResumed(p, v) {
 		gone = slices.Clone(unfinishedRun(v).Removed)
 	}
-	for _, e := range removalsOf(began) {
+	for _, e := range plan.MembersThat(plan.Leaves, began.Steps(), v) {
 		gone = textfmt.AppendNew(gone, e.Host)
 	}
 	gone = slices.DeleteFunc(gone, func(h string) bool {

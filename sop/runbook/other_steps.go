@@ -95,9 +95,21 @@ func (r *Runbook) Etcd(id string, f func(ctx context.Context, c *clientv3.Client
 }
 
 func (e *execution) callEtcd(kind plan.ActKind, summary, manual string, f func(context.Context, *clientv3.Client) error) plan.Act {
-	return plan.Call{Kind: kind, Summary: summary, Manual: manual, Func: func(ctx context.Context, v view.View) error {
-		return engine.WithClient(ctx, e.site, v, f)
-	}}
+	call := func(ctx context.Context, v view.View) error { return engine.WithClient(ctx, e.site, v, f) }
+	return plan.Call{Kind: kind, Summary: summary, Manual: manual, Func: call, Declared: effectsOfCalls[kind]}
+}
+
+// effectsOfCalls has the effects of the ready-made calls to etcd. A user's own function is opaque.
+var effectsOfCalls = map[plan.ActKind][]plan.Effect{
+	plan.ActPutKey:          {plan.WritesKeys{}},
+	plan.ActDeleteKeys:      {plan.WritesKeys{}},
+	plan.ActAddUser:         {plan.ChangesLogin{}},
+	plan.ActRemoveUser:      {plan.ChangesLogin{}},
+	plan.ActChangePassword:  {plan.ChangesLogin{}},
+	plan.ActAddRole:         {plan.ChangesLogin{}},
+	plan.ActRemoveRole:      {plan.ChangesLogin{}},
+	plan.ActGrantRole:       {plan.ChangesLogin{}},
+	plan.ActGrantPermission: {plan.ChangesLogin{}},
 }
 
 // Local calls a function on the admin host, such as one that silences an alert. It must return when ctx ends.

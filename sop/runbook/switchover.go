@@ -57,11 +57,11 @@ func (r *Runbook) SwitchOver(host string) *Step {
 	}
 	s.action = func(e *execution) plan.Act {
 		return plan.Call{
-			Kind:    actSwitchOver,
-			Summary: "ask Patroni to move each primary away from " + host,
-			Manual:  "# for each primary on " + host + ": patronictl switchover",
-			Func:    (&switchover{e: e, host: host, timeout: timeout}).run,
-			Vacates: host,
+			Kind:     actSwitchOver,
+			Summary:  "ask Patroni to move each primary away from " + host,
+			Manual:   "# for each primary on " + host + ": patronictl switchover",
+			Func:     (&switchover{e: e, host: host, timeout: timeout}).run,
+			Declared: []plan.Effect{plan.MovesPrimary{From: host}},
 		}
 	}
 	if r.stopped != nil || r.isFinal {

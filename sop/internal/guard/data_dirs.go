@@ -58,7 +58,6 @@ func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
 	for i := range p.Stages {
 		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
 		for j, s := range p.Stages[i].Steps {
-			on, _ := s.Act.(plan.On)
 			if s.ID == plan.StepRemoveConfig && p.NoCluster {
 				p.Needs = slices.Concat(p.Needs, installationStaysFindable(v, s.Host))
 			}
@@ -66,15 +65,8 @@ func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
 				p.Needs = slices.Concat(p.Needs, configBelongsToEtcd(v, s.Host))
 			}
 			var needs []plan.Safeguard
-			switch a := on.Act.(type) {
-			case host.SetAside:
-				if !view.HoldsOnlyUnusedCluster(v, on.Host, a.Path) { // it may be in a subdirectory
-					needs = MayBeEmptied(on.Host, a.Path)
-				}
-			case host.Delete:
-				if plan.TraitsOfAction(on).Kind == plan.ActDelete && s.ID != plan.StepDeleteConfigDir {
-					needs = MayBeEmptied(on.Host, a.Path)
-				}
+			if e, empties := plan.EffectOf[plan.EmptiesDir](s.Act, v); empties && mayHoldOthersFiles(s, e, v) {
+				needs = MayBeEmptied(e.Host, e.Path)
 			}
 			if len(needs) > 0 && s.Until(v) != nil {
 				p.Needs = slices.Concat(p.Needs, needs)
@@ -256,4 +248,16 @@ func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 		Holds: func(view.View) error { return r },
 	}
 	return []plan.Safeguard{s}
+}
+
+// mayHoldOthersFiles reports whether a directory that a step empties has to be checked first.
+func mayHoldOthersFiles(s plan.Step, e plan.EmptiesDir, v view.View) bool {
+	switch t := plan.TraitsOfAction(s.Act); {
+	case t.DiscardedPath == "": // a temporary copy, or the one from which the data has moved
+		return false
+	case t.Kind == plan.ActSetAside:
+		return !view.HoldsOnlyUnusedCluster(v, e.Host, e.Path) // it may be in a subdirectory
+	default:
+		return s.ID != plan.StepDeleteConfigDir
+	}
 }

@@ -264,12 +264,13 @@ func sudoWorks(names []string) plan.Safeguard {
 
 // manualInventoryEdits describes the edits of the inventory that a plan leaves to the user.
 func manualInventoryEdits(p plan.Plan, v view.View) (notes []advice.Note) {
-	for _, s := range p.Steps() {
-		if a, ok := s.Act.(plan.EditInventory); ok && a.Remove {
-			if manual := plan.ManualRemovalHint(v, a.Host); manual != "" {
-				notes = append(notes, advice.NoteOn(a.Host, "edit the inventory yourself, "+
-					"after the member is removed: %s", manual))
-			}
+	for _, e := range plan.EffectsIn[plan.EditsInventory](p.Steps(), v) {
+		if !e.Remove {
+			continue
+		}
+		if manual := plan.ManualRemovalHint(v, e.Host); manual != "" {
+			notes = append(notes, advice.NoteOn(e.Host, "edit the inventory yourself, "+
+				"after the member is removed: %s", manual))
 		}
 	}
 	return notes

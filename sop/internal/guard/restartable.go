@@ -60,7 +60,9 @@ func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 	if tried.Fault != view.FaultAccess && tried.Fault != view.FaultPrerequisite {
 		return nil
 	}
-	mayRepair := func(s plan.Step) bool { return providesFiles(s) && plan.HostOfAct(s.Act) == name && s.Until(v) != nil }
+	mayRepair := func(s plan.Step) bool {
+		return providesFiles(s, v) && plan.HostOfAct(s.Act) == name && s.Until(v) != nil
+	}
 	if slices.ContainsFunc(pl.Steps(), mayRepair) {
 		return nil
 	}
@@ -78,15 +80,10 @@ func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 }
 
 // providesFiles reports whether a step gives a host a file, a directory, a program or its unit.
-func providesFiles(s plan.Step) bool {
-	switch a := s.Act.(type) {
-	case plan.Install, plan.InstallRenewedCert:
-		return true
-	case plan.On:
-		switch a.Act.(type) {
-		case host.WriteFile, host.MakeDir:
-			return true
-		}
+func providesFiles(s plan.Step, v view.View) bool {
+	if write, writes := plan.EffectOf[plan.WritesFile](s.Act, v); writes {
+		return write.Role.MayAffectStart()
 	}
-	return plan.TraitsOfAction(s.Act).InstallsPrograms || s.ID == plan.StepUnmaskUnit
+	unit, _ := plan.EffectOf[plan.ChangesUnit](s.Act, v)
+	return unit.Verb == host.Unmask || plan.HasEffect[plan.MakesDir](s.Act, v) || plan.TraitsOfAction(s.Act).InstallsPrograms
 }

@@ -13,7 +13,7 @@ import (
 // sharedGroupWarning says what a plan's edits of the inventory do to the database hosts, if etcd's group is
 // their only one. Otherwise it returns "".
 func sharedGroupWarning(pl plan.Plan, v view.View) string {
-	edits := plan.InventoryEdits(pl)
+	edits := plan.InventoryEdits(pl, v)
 	if len(edits) == 0 {
 		return ""
 	}

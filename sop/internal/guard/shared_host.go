@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -23,7 +22,7 @@ func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 	pending := map[string][]plan.Act{}
 	for _, s := range p.Steps() {
 		name := plan.HostOfAct(s.Act)
-		mayAffectOthers := v.IsSharedHost(name) || IsReboot(s.Act)
+		mayAffectOthers := v.IsSharedHost(name) || plan.IsReboot(s.Act)
 		if mayAffectOthers && s.Until(v) != nil {
 			hosts = textfmt.AppendNew(hosts, name)
 			pending[name] = append(pending[name], s.Act)
@@ -37,7 +36,7 @@ func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 
 func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.SharedHost, func(v view.View) error {
-		if others := otherMemberUnits(v, name); len(others) > 0 && slices.ContainsFunc(acts, IsReboot) {
+		if others := otherMemberUnits(v, name); len(others) > 0 && slices.ContainsFunc(acts, plan.IsReboot) {
 			return refuseReboot(name, others)
 		}
 		for _, other := range v.OtherMembersOn(name) {
@@ -54,13 +53,6 @@ func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 		}
 		return nil
 	}))
-}
-
-// IsReboot reports whether an action reboots its host, as the step Reboot of a runbook does.
-func IsReboot(a plan.Act) bool {
-	on, _ := a.(plan.On)
-	command, _ := on.Act.(host.Command)
-	return slices.Equal(command.Args, []string{"systemctl", "reboot"})
 }
 
 // otherMemberUnits returns where the members of other clusters run on a host. If this cluster has no member
@@ -90,8 +82,7 @@ func refuseReboot(name string, otherUnits []string) error {
 
 // partsChangedBy returns the unit, files and directories of another member that an action changes.
 func partsChangedBy(v view.View, a plan.Act, other member.Installation) (parts []string) {
-	on, _ := a.(plan.On)
-	if act, isSystemctl := on.Act.(host.Systemctl); isSystemctl && act.Unit == other.Unit {
+	if unit, changesUnit := plan.EffectOf[plan.ChangesUnit](a, v); changesUnit && unit.Unit == other.Unit && !plan.TakesDown(a) {
 		return []string{other.Unit}
 	}
 	resolved := func(path string) string { return v.RealPath(plan.HostOfAct(a), path) }

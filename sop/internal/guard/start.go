@@ -38,10 +38,10 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			if t.Kind == plan.ActStopEtcd && s.Until(v) != nil {
 				stopped = append(stopped, t.Host)
 			}
-			if update, ok := s.Act.(plan.UpdatePeerURL); ok && update.URL != v.PeerURL(t.Host) {
+			if e, _ := plan.EffectOf[plan.ChangesMember](s.Act, v); e.Change == plan.GetsPeerURL && e.PeerURL != v.PeerURL(t.Host) {
 				relisted = append(relisted, t.Host) // a later start can be checked only against the new URL
 			}
-			if on, _ := s.Act.(plan.On); !t.StartsEtcd || !plan.IsEtcdUnit(v, on) {
+			if !t.StartsEtcd || !plan.IsEtcdUnit(v, s.Act) {
 				continue
 			}
 			if plan.TakesDown(s.Act) && !v.IsMemberHost(t.Host) {

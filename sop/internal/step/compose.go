@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -32,23 +31,11 @@ func UnlessDone(p plan.Plan, v view.View) plan.Plan {
 // mountWarnings returns warnings about disks that are mounted inside directories that a plan
 // empties. They cannot be unmounted before etcd is stopped, so they do not cause a refusal.
 func mountWarnings(v view.View, p plan.Plan) (all []advice.Note) {
-	for _, s := range p.Steps() {
-		on, ok := s.Act.(plan.On)
-		if !ok {
-			continue
-		}
-		var dir string
-		switch a := on.Act.(type) {
-		case host.SetAside:
-			dir = a.Path
-		case host.Delete:
-			dir = a.Path
-		}
-		hv, _ := v.Host(on.Host)
-		for _, mount := range hv.Facts.Dirs[dir].Below {
-			all = append(all, advice.NoteOn(on.Host, "on %s a disk is mounted at %s, so %s cannot be emptied: "+
+	for _, e := range plan.EffectsIn[plan.EmptiesDir](p.Steps(), v) {
+		for _, mount := range v.HostOrZero(e.Host).Facts.Dirs[e.Path].Below {
+			all = append(all, advice.NoteOn(e.Host, "on %s a disk is mounted at %s, so %s cannot be emptied: "+
 				"once etcd is stopped there, "+
-				"run umount %s, then run the same command again", on.Host, mount, dir, mount))
+				"run umount %s, then run the same command again", e.Host, mount, e.Path, mount))
 		}
 	}
 	return all

@@ -92,7 +92,7 @@ func fenceProblem(v view.View, alike ...recovery.Instance) PostgresProblem {
 // to start it.
 func UnseenFences(steps []plan.Step, v view.View) (all []PostgresProblem) {
 	for _, s := range steps {
-		call, _ := plan.SystemctlOf(s.Act)
+		call, _ := plan.EffectOf[plan.ChangesUnit](s.Act, v)
 		h := v.HostOrZero(s.Host)
 		switch {
 		case s.ID == plan.StepBlockHost && !h.Reachable():

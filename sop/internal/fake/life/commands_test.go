@@ -125,6 +125,9 @@ func (s *life) runAs(r request) error {
 	s.logf("$ %s%s", strings.Join(r.Words(), " "), r.Way)
 	o := &outcome{request: r, op: s.operator(r)}
 	o.dryRun = s.review(r)
+	if o.dryRun != nil && o.dryRun.err == nil {
+		o.op.Runner.Expect = o.dryRun.hash
+	}
 	o.op.Runner.Ask = func(changes []string) error {
 		o.questions = append(o.questions, changes...)
 		return nil
