@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -75,6 +77,9 @@ func (p Program) loadAllGroups(ctx context.Context, paths ...string) (inv *inven
 
 // inventoryCheck prints what the inventory says. It contacts no host.
 func (p Program) inventoryCheck(ctx context.Context, c command.Call) error {
+	if file := c.Text("proposed"); file != "" {
+		return failed(p.printProposal(ctx, file))
+	}
 	var report inventory.Report
 	inv, group, err := p.loadInventory(ctx)
 	if err == nil {
@@ -99,4 +104,30 @@ func (p Program) inventoryCheck(ctx context.Context, c command.Call) error {
 		err = fmt.Errorf("%w %s has errors; procedures refuse to run until they are corrected", view.ErrInventory, inv.Path)
 	}
 	return failed(err)
+}
+
+// printProposal prints the inventory with the changes that it can take from another file, which nobody has to trust.
+func (p Program) printProposal(ctx context.Context, file string) error {
+	inv, _, err := p.loadInventory(ctx)
+	if err != nil {
+		return err
+	}
+	trusted, err := os.ReadFile(inv.Path)
+	if err != nil {
+		return fmt.Errorf("%w: -proposed needs an inventory in one YAML file: %w", view.ErrInventory, err)
+	}
+	proposed, err := os.ReadFile(file)
+	if err != nil {
+		return fmt.Errorf("%w: %w", view.ErrInventory, err)
+	}
+	proposal, err := inventory.Propose(trusted, proposed)
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", view.ErrInventory, file, err)
+	}
+	if len(proposal.LeftOut) > 0 {
+		names := textfmt.Plain(strings.Join(textfmt.AppendNew(nil, proposal.LeftOut...), ", "), true)
+		fmt.Fprintln(p.Stderr, "note: these changed variables are left out, because they are not etcdrill's:", names)
+	}
+	_, err = p.Stdout.Write(proposal.Text)
+	return err
 }

@@ -1,12 +1,14 @@
 package execute
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/rig/hosttools"
 )
 
 // A labLimit is a limit of the lab that a script or a shell command has met.
@@ -92,4 +94,40 @@ func (ex *Executor) lostQuorumBefore(t time.Time) bool {
 		return o.Excuse == "" && o.Began.Add(length).Before(t)
 	}
 	return ex.Summary.Verdict == result.Violation && slices.ContainsFunc(ex.Summary.Outages, wasOver)
+}
+
+// WatchLimits makes the verdict unknown if a command leaves something on a host that the embedded lab does not simulate,
+// such as MemoryMax= in etcd's unit. What a host had before does not count: a new member gets a copy of the others' unit.
+func (ex *Executor) WatchLimits(in *Invocation) {
+	if ex.Rig.Backend.Kind() == rig.ContainerLab {
+		return
+	}
+	var before []string
+	var began time.Time
+	begin, end := in.Begin, in.End
+	in.Begin = func(ctx context.Context, args []string) error {
+		before, began = ex.unsimulated(ctx), time.Now()
+		if begin == nil {
+			return nil
+		}
+		return begin(ctx, args)
+	}
+	in.End = func(ctx context.Context, args []string) error {
+		for _, what := range ex.unsimulated(ctx) {
+			if !slices.Contains(before, what) {
+				ex.noteLimit(labLimit{Limit: rig.Limit{What: what}, lab: ex.Rig.Backend.Kind(), at: began})
+			}
+		}
+		if end == nil {
+			return nil
+		}
+		return end(ctx, args)
+	}
+}
+
+func (ex *Executor) unsimulated(ctx context.Context) (all []string) {
+	for _, name := range ex.Rig.Backend.Hosts() {
+		all = append(all, hosttools.Unsimulated(ctx, ex.Rig.Backend.Host(name))...)
+	}
+	return all
 }

@@ -26,7 +26,7 @@ func stepsOf(records []journal.Record, ended time.Time) []stepWindow {
 	var steps []stepWindow
 	var last time.Time  // end of the previous step
 	at := map[int]int{} // index in steps, by step number
-	for _, r := range records {
+	for _, r := range result.NumberedThrough(records) {
 		if r.Step == 0 {
 			if last.IsZero() || r.State == journal.Began {
 				last = r.Time
@@ -68,8 +68,9 @@ func timeSpent(o rig.Outcome) (s result.Spent, imposed float64) {
 	}
 	var health, watch, all, whole []result.Window
 	acted := map[int]time.Time{} // when each step's action was recorded
-	for i, r := range o.Journal {
-		w := result.Window{From: r.Time, To: nextOf(r, o.Journal[i+1:], o.Ended)}
+	records := result.NumberedThrough(o.Journal)
+	for i, r := range records {
+		w := result.Window{From: r.Time, To: nextOf(r, records[i+1:], o.Ended)}
 		switch {
 		case r.State == journal.Waiting && r.Etcd && r.Step == 0 && r.Title == "":
 			// This is the pause between the two observations that start a run. The

@@ -16,7 +16,7 @@ import (
 // of the first release their action kinds.
 func CheckerRecords(log []journal.Record) []check.Record {
 	all := make([]check.Record, len(log))
-	for i, r := range log {
+	for i, r := range NumberedThrough(log) {
 		all[i] = check.Record{At: r.Time, Seq: r.Seq, Step: r.Step, Title: r.Title, Host: r.Host, State: check.RecordState(r.State), Act: r.Act, Detail: r.Detail}
 		if r.State == journal.Warned {
 			all[i].Waived = r.Safeguard
@@ -83,4 +83,21 @@ func ReadJournal(path string) ([]journal.Record, error) {
 	}
 	defer f.Close()
 	return journal.ReadJournal(f)
+}
+
+// NumberedThrough returns a journal in which no two steps have the same number. Each part of apply or of a runbook
+// numbers its steps from 1, as does a run that plans again.
+func NumberedThrough(log []journal.Record) []journal.Record {
+	all := slices.Clone(log)
+	var offset, highest int
+	for i, r := range all {
+		if r.Step == 0 && r.State == journal.Began {
+			offset = highest
+		}
+		if r.Step > 0 {
+			all[i].Step += offset
+			highest = max(highest, all[i].Step)
+		}
+	}
+	return all
 }

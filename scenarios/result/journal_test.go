@@ -71,3 +71,17 @@ func TestEffects(t *testing.T) {
 	require.Empty(t, records[1].Waived)
 	require.Equal(t, check.Record{Seq: 3, Step: 4, Title: "promote", Host: "h", State: check.Recorded, Effect: check.Promotes, Act: "promote the learner on h"}, records[2])
 }
+
+func TestThePartsOfARunShareNoStepNumber(t *testing.T) {
+	begins := journal.Record{State: journal.Began}
+	step := func(n int, state journal.State) journal.Record { return journal.Record{Step: n, State: state} }
+	log := []journal.Record{
+		begins, begins, step(1, journal.Recorded), step(2, journal.Done), step(1, journal.Done),
+		begins, step(1, journal.Recorded), step(1, journal.Done), step(2, journal.Done),
+	}
+	var numbers []int
+	for _, r := range CheckerRecords(log) {
+		numbers = append(numbers, r.Step)
+	}
+	require.Equal(t, []int{0, 0, 1, 2, 1, 0, 3, 3, 4}, numbers)
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
 func reviewedHash(g *fake.Rig, p plan.Procedure) string {
@@ -67,6 +68,43 @@ func TestAnEditAfterTheReview(t *testing.T) {
 				}
 				require.ErrorIs(t, err, engine.ErrPlanChanged)
 				require.Equal(t, before, g.Fingerprint())
+			})
+		})
+	}
+}
+
+func TestAnEditDuringAReviewedRun(t *testing.T) {
+	for name, c := range map[string]struct{ file, line, found string }{
+		"a setting": {config.ConfPath, "max-txn-ops: 7", "max-txn-ops"},
+		"the unit":  {config.UnitPath, "[Service]\nMemoryMax=1M", config.UnitPath},
+		"a comment": {config.ConfPath, "# see CHG-1234", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				p, op := procedure.Restart{Since: time.Now()}, g.Operator()
+				op.Runner.Expect = reviewedHash(g, p)
+				restarts := 0
+				op.Runner.Point = func(at engine.Point) {
+					if at.ActKind != plan.ActRestartEtcd || at.State != journal.Answered {
+						return
+					}
+					if restarts++; restarts > 1 {
+						return
+					}
+					for _, other := range fake.Hosts[:3] {
+						if other != at.Host {
+							g.PutFile(other, c.file, g.Content(other, c.file)+c.line+"\n")
+						}
+					}
+				}
+				_, err := op.Do(p)
+				if c.found == "" {
+					require.NoError(t, err)
+					require.Equal(t, 3, restarts)
+					return
+				}
+				require.ErrorContains(t, err, "since the review: "+c.found+".")
+				require.Equal(t, 1, restarts)
 			})
 		})
 	}

@@ -63,10 +63,11 @@ func inspectTargets() []Target {
 		Examples: []string{"etcdrill history", "etcdrill history -backups"},
 		See:      "operating/monitoring.md", Alone: true,
 	}, {
-		Name:     "inventory:check",
-		Summary:  "prints the members, clients and variables of the inventory with their origin, and contacts no host",
-		About:    "It gives the file and line of each value, and lists all errors and warnings.",
-		Flags:    []Flag{oneLineOfJSON()},
+		Name:    "inventory:check",
+		Summary: "prints the members, clients and variables of the inventory with their origin, and contacts no host",
+		About:   "It gives the file and line of each value, and lists all errors and warnings.",
+		Flags: []Flag{oneLineOfJSON(), text("proposed").about("print the inventory with the hosts and plain values of this " +
+			"other YAML file, such as a pull request's; nothing in that file is run")},
 		Examples: []string{"INVENTORY=~/pigsty/pigsty.yml etcdrill inventory:check"},
 		See:      "operating/inventory.md", Alone: true,
 	}, {

@@ -117,10 +117,13 @@ const simulatedDirectives = `After Alias Before Conflicts Description Documentat
 
 // checkDirectives fails if systemd would do more for the unit than the lab does.
 func (s Service) checkDirectives() error {
-	for _, name := range s.directives {
-		if !slices.Contains(strings.Fields(simulatedDirectives), name) {
-			return unsupported(name + "= in " + s.unit.Name)
-		}
+	if names := s.unsimulatedDirectives(); len(names) > 0 {
+		return unsupported(names[0] + "= in " + s.unit.Name)
 	}
 	return nil
+}
+
+func (s Service) unsimulatedDirectives() []string {
+	isSimulated := func(name string) bool { return slices.Contains(strings.Fields(simulatedDirectives), name) }
+	return slices.DeleteFunc(slices.Clone(s.directives), isSimulated)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/etcdunit"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -53,18 +55,8 @@ func (i *Installed) leftOn(ctx context.Context, name string) string {
 	if slices.ContainsFunc(i.builtIn, func(p programFile) bool { return p.host == name && p.overwritten() }) {
 		return "overwriting etcd in place"
 	}
-	// A host that cannot be reached is left to the checks.
-	on := i.lab.Host(name)
-	facts, _ := on.Look(ctx, host.Question{Globs: []string{"/etc/fstab", "/etc/tmpfiles.d/*", "/etc/rc.local"}})
-	for _, files := range facts.Globs {
-		return "applying " + files[0] + " at boot"
-	}
-	service, err := ReadService(ctx, on)
-	if err == nil && service.checkDirectives() != nil {
-		return service.checkDirectives().Error()
-	}
-	if what := unsupportedUnit(ctx, on, service); what != "" {
-		return what
+	if all := Unsimulated(ctx, i.lab.Host(name)); len(all) > 0 {
+		return all[0]
 	}
 	if _, err := os.Stat(filepath.Join(i.Tools, recordsDir, name+loginRecord)); err == nil {
 		check := i.Confined(name, root, path.Join(embedded.ToolsDir, "libexec", Name), checkOwnersTool)
@@ -136,4 +128,20 @@ func builtInEtcds(ctx context.Context, lab *embedded.Lab) (found []programFile) 
 func (p programFile) overwritten() bool {
 	now, err := os.Lstat(p.path)
 	return err == nil && os.SameFile(now, p.was) && !now.ModTime().Equal(p.was.ModTime())
+}
+
+// Unsimulated lists what a real host would act on, and the embedded lab does not. Each entry continues "the lab
+// does not support". It is empty for a host that cannot be reached, which is left to the checks.
+func Unsimulated(ctx context.Context, on host.Host) (all []string) {
+	facts, _ := on.Look(ctx, host.Question{Globs: []string{"/etc/fstab", "/etc/tmpfiles.d/*", "/etc/rc.local"}})
+	for _, pattern := range slices.Sorted(maps.Keys(facts.Globs)) {
+		for _, file := range facts.Globs[pattern] {
+			all = append(all, "applying "+file+" at boot")
+		}
+	}
+	service, _ := ReadService(ctx, on)
+	for _, name := range service.unsimulatedDirectives() {
+		all = append(all, name+"= in "+service.unit.Name)
+	}
+	return textfmt.AppendNew(all, unsupportedUnit(ctx, on, service))
 }

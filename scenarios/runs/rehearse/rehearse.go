@@ -316,6 +316,7 @@ func (rh *rehearsal) phases(_ context.Context, ex *execute.Executor) (execute.Ph
 			all = append(all, adjust(rh, call, ex, &main)...)
 		}
 	}
+	ex.WatchLimits(&main)
 	all = append(all, rh.preflight(&main))
 	test := []execute.Step{main}
 	if !ends {

@@ -146,6 +146,9 @@ func (s *life) isLostWithSnapshot(o *outcome) bool {
 }
 
 func (s *life) lockedOutClients() []string {
+	s.World.Mu.Lock()
+	s.World.Tick() // a member may be about to exit
+	s.World.Mu.Unlock()
 	living := 0
 	for _, c := range s.World.Clusters {
 		living += min(1, len(c.Procs))
