@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 func TestChoose(t *testing.T) {
@@ -184,8 +186,8 @@ func TestDistance(t *testing.T) {
 		{"", "", 0}, {"a", "", 1}, {"etcd", "etcd", 0}, {"ectd", "etcd", 1}, {"etcd_dat", "etcd_data", 1},
 		{"kitten", "sitting", 3}, {"etcd_clena", "etcd_clean", 1},
 	} {
-		require.Equal(t, c.want, distance(c.a, c.b), "%s %s", c.a, c.b)
-		require.Equal(t, c.want, distance(c.b, c.a), "%s %s", c.b, c.a)
+		require.Equal(t, c.want, textfmt.Distance(c.a, c.b), "%s %s", c.a, c.b)
+		require.Equal(t, c.want, textfmt.Distance(c.b, c.a), "%s %s", c.b, c.a)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 func (l *linter) checkUnknownName(x variable) {
@@ -41,7 +43,7 @@ func (l *linter) checkUnknownName(x variable) {
 func misspelt(name, known string) bool {
 	a, b := strings.Split(name, "_"), strings.Split(known, "_")
 	for i := range a {
-		if len(a) == len(b) && a[i] != b[i] && 2*distance(a[i], b[i]) >= max(len(a[i]), len(b[i])) {
+		if len(a) == len(b) && a[i] != b[i] && 2*textfmt.Distance(a[i], b[i]) >= max(len(a[i]), len(b[i])) {
 			return false
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 )
 
 // A Variable is a known inventory variable.
@@ -237,34 +239,9 @@ func known(name string) (Variable, bool) {
 func nearest(name string) (string, int) {
 	best, edits := "", len(name)+1
 	for _, v := range Variables {
-		if d := distance(name, v.Name); d < edits {
+		if d := textfmt.Distance(name, v.Name); d < edits {
 			best, edits = v.Name, d
 		}
 	}
 	return best, edits
-}
-
-// distance returns the edit distance, counting insertions, deletions, substitutions and
-// transpositions of adjacent characters.
-func distance(a, b string) int {
-	before, last := []int(nil), make([]int, len(b)+1)
-	for j := range last {
-		last[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		row := make([]int, len(b)+1)
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			row[j] = min(last[j]+1, row[j-1]+1, last[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-		before, last = last, row
-	}
-	return last[len(b)]
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/invisible"
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/yamltag"
 )
 
@@ -331,7 +332,7 @@ func (r *reader) group(name string, key, n *yaml.Node, parent string, depth int)
 		default:
 			fix := "a group has hosts, vars and children"
 			for _, word := range []string{"hosts", "vars", "children"} {
-				if distance(p.name, word) <= 2 {
+				if textfmt.Distance(p.name, word) <= 2 {
 					fix = "did you mean " + word + "?"
 				}
 			}

@@ -135,7 +135,7 @@ func TestSnapshotWarnsIfRestoreWillRejectIt(t *testing.T) {
 		res := engine.Result{View: v, Plan: plan.Plan{Stages: []plan.Stage{{Steps: []plan.Step{saved}}}}}
 		return output.Ending{Procedure: procedure.Snapshot{File: "s.db"}, Result: res}.Text()
 	}
-	require.Contains(t, ending(0), "Warning: restore will reject s.db: it contains no keys: none was ever written with the v3 API, and a snapshot has no keys of the v2 API.")
+	require.Contains(t, ending(0), "Warning: restore will reject s.db: it contains no keys: none was ever written\n  with the v3 API")
 	require.NotContains(t, ending(2), "Warning")
 }
 

@@ -212,7 +212,7 @@ func TestPlanMayRepairTheAccessToFiles(t *testing.T) {
 		{"it writes a file", stepOn(C, host.WriteFile{Path: "/etc/etcd/crl.pem"}), passes},
 		{"it makes a directory", stepOn(C, host.MakeDir{}), passes},
 		{"it installs a program", stepOn(C, host.PutProgram{}), passes},
-		{"it unmasks the unit", plan.Step{ID: plan.StepUnmaskUnit, Act: plan.On{Host: C}}, passes},
+		{"it unmasks the unit", plan.Step{ID: plan.StepUnmaskUnit, Act: plan.On{Host: C, Act: host.Systemctl{Verb: host.Unmask}}}, passes},
 		{"it makes a directory on another host", stepOn(B, host.MakeDir{}), denied},
 		{"it has made the directory already", done, denied},
 	} {
