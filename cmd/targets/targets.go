@@ -80,8 +80,9 @@ type Inventory mg.Namespace
 func (Inventory) Check(
 	ctx context.Context,
 	json *bool, // print one line of JSON on stdout
+	proposed *string, // print the inventory with the hosts and plain values of this other YAML file, such as a pull request's; nothing in that file is run
 ) error {
-	return cli.MageImported(ctx, "inventory:check", json)
+	return cli.MageImported(ctx, "inventory:check", json, proposed)
 }
 
 // Init prints an inventory for the cluster that a host belongs to.

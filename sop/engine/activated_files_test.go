@@ -81,6 +81,7 @@ func TestAnEditDuringAReviewedRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3)
 				p, op := procedure.Restart{Since: time.Now()}, g.Operator()
 				op.Runner.Expect = reviewedHash(g, p)
 				restarts := 0
@@ -103,7 +104,8 @@ func TestAnEditDuringAReviewedRun(t *testing.T) {
 					require.Equal(t, 3, restarts)
 					return
 				}
-				require.ErrorContains(t, err, "since the review: "+c.found+".")
+				require.ErrorIs(t, err, engine.ErrEditedSinceReview)
+				require.ErrorContains(t, err, ": "+c.found)
 				require.Equal(t, 1, restarts)
 			})
 		})

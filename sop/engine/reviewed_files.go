@@ -17,6 +17,9 @@ import (
 // A run can take an hour. So a reviewed run remembers what each member would start with, and looks again before it
 // stops or starts that member. Only the run's own actions may have changed it.
 
+// ErrEditedSinceReview means that a member's files have changed during a reviewed run.
+var ErrEditedSinceReview = fmt.Errorf("%w: a member's files have changed since the review", plan.ErrRefused)
+
 // reviewedFiles is shared by the lanes of a run, and by the parts of a Sequence.
 type reviewedFiles struct {
 	mu      sync.Mutex
@@ -154,6 +157,6 @@ func (r *run) checkReviewedFiles(ctx context.Context, a plan.Act) error {
 	if len(changed) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: somebody has changed this on %s since the review: %s. Its next start would bring that into effect. "+
-		"Undo the change, or review the rest with -plan -sudo", plan.ErrRefused, unit.Host, strings.Join(changed, ", "))
+	return fmt.Errorf("%w, and its next start would bring that into effect. On %s: %s",
+		ErrEditedSinceReview, unit.Host, strings.Join(changed, ", "))
 }

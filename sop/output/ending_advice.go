@@ -132,6 +132,8 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	switch {
 	case errors.Is(o.Err, engine.ErrPlanChanged):
 		return fmt.Sprintf("Go on:   %s -expect=%s   # after you have reviewed it\n", o.Command, o.Result.Plan.Digest(v))
+	case errors.Is(o.Err, engine.ErrEditedSinceReview):
+		return "Go on:   " + o.Command + " -plan -sudo   # undo that change first, unless you want it\n"
 	case refused && r.Safeguard == safeguard.Consent && r.Hint.IsEmpty() && o.Result.Plan.Consent != nil:
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == safeguard.Consent:

@@ -54,7 +54,9 @@ func TestASummaryKeepsTheOrderOnAHost(t *testing.T) {
 }
 
 func TestAWalkFollowsVotersAndTheInventory(t *testing.T) {
-	first, second, spare := fake.Hosts[0], fake.Hosts[1], fake.Hosts[3]
+	v := fake.ClusterView(3, 0, 0)
+	hosts := v.Wanted.HostNames()
+	first, second, spare := hosts[0], hosts[1], "10.10.10.19"
 	etcd := func(verb host.Verb, name string) plan.Step {
 		return plan.Step{Act: plan.On{Host: name, Act: host.Systemctl{Verb: verb, Unit: "etcd"}}}
 	}
@@ -64,11 +66,11 @@ func TestAWalkFollowsVotersAndTheInventory(t *testing.T) {
 	}
 	var hasQuorum []bool
 	var last plan.State
-	for at := range plan.Walk(steps, fake.ClusterView(3, 0, 0)) {
+	for at := range plan.Walk(steps, v) {
 		hasQuorum = append(hasQuorum, at.After.HasQuorumWithout())
 		last = at.After
 	}
 	require.Equal(t, []bool{true, false, true, true, true, true}, hasQuorum)
-	require.ElementsMatch(t, fake.Hosts[1:4], last.Voters)
-	require.Equal(t, fake.Hosts[1:3], last.Inventory)
+	require.ElementsMatch(t, []string{second, hosts[2], spare}, last.Voters)
+	require.Equal(t, hosts[1:], last.Inventory)
 }

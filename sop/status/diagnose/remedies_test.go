@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"os/exec"
@@ -412,6 +413,7 @@ func remedyCases() map[string]func(c *remedyCase) {
 			runAll("3.3.25")
 			c.byHand = func() { runAll("3.5.37") }
 		},
+		"several-clusters":        func(c *remedyCase) { c.byHand = c.listOtherCluster() },
 		"clock-skew":              func(c *remedyCase) { c.m.Skew, c.byHand = time.Minute, func() { c.m.Skew = 0 } },
 		"unit-disabled":           func(c *remedyCase) { c.OnHost(c.m.Name, host.Systemctl{Verb: host.Disable, Unit: config.UnitName}) },
 		"patroni-api-unusable":    func(c *remedyCase) { c.mistypeInCtl(fake.KeyPassword, "mistyped") },
@@ -523,10 +525,27 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 	notes := []string{"leader-not-preferred", "voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
 		"playbook-undoes-value", "member-name-shared", "member-inconsistent", "replication-slot-kept", "member-killed-repeatedly",
-		"postgres-paused", "postgres-without-patroni",
+		"postgres-paused", "postgres-without-patroni", "version-newer",
 		"runbook-unfinished",                       // package runbook tests its advice
 		"keys-lost-since-backup", "backup-skipped", // and TestScheduledBackups theirs
 	}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
+}
+
+// listOtherCluster creates a cluster on two more hosts, and lists them in the same group. It returns the edit that undoes the latter.
+func (c *remedyCase) listOtherCluster() (unlist func()) {
+	own, records := c.Read(), filepath.Join(c.Dir, ".etcdrill")
+	require.NoError(c.T, os.Rename(records, records+".own"))
+	others := fmt.Sprintf("%s: { etcd_seq: 4 }, %s: { etcd_seq: 5 }", fake.Hosts[3], fake.Hosts[4])
+	group := "all:\n  children:\n    etcd:\n      vars: { etcd_cluster: etcd }\n      hosts: { %s }\n"
+	c.Write(fmt.Sprintf(group, others))
+	c.Must(c.Create())
+	require.NoError(c.T, os.RemoveAll(records))
+	require.NoError(c.T, os.Rename(records+".own", records))
+	for i, name := range fake.Hosts[:3] {
+		others += fmt.Sprintf(", %s: { etcd_seq: %d }", name, i+1)
+	}
+	c.Write(fmt.Sprintf(group, others))
+	return func() { c.Write(own) }
 }
