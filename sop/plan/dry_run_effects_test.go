@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -55,7 +56,10 @@ func TestASummaryKeepsTheOrderOnAHost(t *testing.T) {
 
 func TestAWalkFollowsVotersAndTheInventory(t *testing.T) {
 	v := fake.ClusterView(3, 0, 0)
-	hosts := v.Wanted.HostNames()
+	hosts := view.HostsOfMembers(v, v.Members)
+	for _, name := range hosts {
+		v.Wanted.Hosts = append(v.Wanted.Hosts, inventory.Host{Name: name})
+	}
 	first, second, spare := hosts[0], hosts[1], "10.10.10.19"
 	etcd := func(verb host.Verb, name string) plan.Step {
 		return plan.Step{Act: plan.On{Host: name, Act: host.Systemctl{Verb: verb, Unit: "etcd"}}}
