@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -47,7 +48,8 @@ func Propose(trusted, proposed []byte) (Proposal, error) {
 		return Proposal{}, fmt.Errorf("the proposed inventory: %w", err)
 	}
 	var p Proposal
-	if err := takeNamed(ours, theirs, p.takeGroup); err != nil {
+	dropComments(theirs)
+	if err := takeNamed(ours.Content[0], theirs.Content[0], p.takeGroup); err != nil {
 		return Proposal{}, err
 	}
 	if p.Text, err = yaml.Marshal(ours); err != nil {
@@ -59,6 +61,17 @@ func Propose(trusted, proposed []byte) (Proposal, error) {
 	return p, nil
 }
 
+// dropComments keeps a proposal from marking the inventory as a lab's.
+func dropComments(n *yaml.Node) {
+	n.HeadComment = ""
+	n.LineComment = ""
+	n.FootComment = ""
+	for _, part := range n.Content {
+		dropComments(part)
+	}
+}
+
+// groupsIn returns a document whose root is a mapping.
 func groupsIn(text []byte) (*yaml.Node, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -68,7 +81,7 @@ func groupsIn(text []byte) (*yaml.Node, error) {
 		return nil, errors.New("only a YAML inventory with groups can take a proposal")
 	}
 	// Decoding rejects repeated keys, and aliases that loop or multiply.
-	return doc.Content[0], doc.Decode(new(map[string]any))
+	return &doc, doc.Decode(new(map[string]any))
 }
 
 // takeNamed gives a mapping of groups or hosts the entries of another, in its order.
@@ -141,7 +154,8 @@ func takeMapping(ours, theirs *yaml.Node, choose func(key, ours, theirs *yaml.No
 			continue
 		}
 		seen = append(seen, key.Value)
-		value, proposed := valueAt(ours, key.Value), valueAt(theirs, key.Value)
+		ownKey, value := entryAt(ours, key.Value)
+		_, proposed := entryAt(theirs, key.Value)
 		if !isSameTree(value, proposed) {
 			var err error
 			if value, err = choose(key, value, proposed); err != nil {
@@ -149,20 +163,20 @@ func takeMapping(ours, theirs *yaml.Node, choose func(key, ours, theirs *yaml.No
 			}
 		}
 		if value != nil {
-			merged = append(merged, &yaml.Node{Kind: yaml.ScalarNode, Value: key.Value}, value)
+			merged = append(merged, cmp.Or(ownKey, &yaml.Node{Kind: yaml.ScalarNode, Value: key.Value}), value)
 		}
 	}
 	*ours = yaml.Node{Kind: yaml.MappingNode, Anchor: ours.Anchor, Content: merged}
 	return nil
 }
 
-func valueAt(mapping *yaml.Node, key string) *yaml.Node {
+func entryAt(mapping *yaml.Node, name string) (key, value *yaml.Node) {
 	for entry := range slices.Chunk(mapping.Content, 2) {
-		if entry[0].Value == key {
-			return entry[1]
+		if entry[0].Value == name {
+			return entry[0], entry[1]
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // isSameTree compares two nodes without their comments. An alias is compared by its name.

@@ -80,3 +80,11 @@ func TestAProposalThatCouldRunAProgramIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestAProposalKeepsOnlyTheTrustedComments(t *testing.T) {
+	proposed := "# theirs\n" + strings.Replace(trustedInventory, "etcd_cluster: etcd", "etcd_cluster: other # theirs", 1)
+	p, err := inventory.Propose([]byte("# ours\n"+trustedInventory), []byte(proposed))
+	require.NoError(t, err)
+	require.True(t, strings.HasPrefix(string(p.Text), "# ours\n"), string(p.Text))
+	require.NotContains(t, string(p.Text), "theirs")
+}
