@@ -97,7 +97,7 @@ type Host struct {
 	Version string `yaml:"etcd,omitempty" rule:"version"`
 	Running string `yaml:"running-etcd,omitempty" rule:"version"`
 
-	Has []Part `yaml:"has,omitempty,flow" rule:"user|etcdctl|etcdutl|unit|config|invalid-config|certificate|issued-certificate|join-drop-in|password-file|set-aside-data"`
+	Has []Part `yaml:"has,omitempty,flow" rule:"user|etcdctl|etcdutl|unit|config|invalid-config|certificate|no-key|issued-certificate|join-drop-in|password-file|set-aside-data"`
 	// CertificateExpires is when the first of the member's certificates expires.
 	CertificateExpires time.Time `yaml:"certificate-expires,omitempty"`
 	// Installation is how etcd is or would be installed; nil on a host that is only a client.
@@ -169,6 +169,7 @@ const (
 	Config        Part = "config"
 	InvalidConfig Part = "invalid-config"
 	Certificate   Part = "certificate"
+	NoKey         Part = "no-key"             // a former member keeps its certificate, but not the key
 	Issued        Part = "issued-certificate" // in files/pki on the admin host
 	JoinDropIn    Part = "join-drop-in"
 	PasswordFile  Part = "password-file"

@@ -143,6 +143,9 @@ func (b *builder) damage(ctx context.Context) error {
 		if !has(h, capture.Certificate) && in.TLS.Cert != "" {
 			acts = append(acts, host.RemoveFile{Path: in.TLS.Cert}, host.RemoveFile{Path: in.TLS.Key})
 		}
+		if has(h, capture.NoKey) && in.TLS.Key != "" {
+			acts = append(acts, host.RemoveFile{Path: in.TLS.Key})
+		}
 		if !has(h, capture.Unit) {
 			acts = append(acts, host.RemoveFile{Path: unitPath(h)}, host.Systemctl{Verb: host.DaemonReload})
 		}
