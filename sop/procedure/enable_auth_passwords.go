@@ -109,7 +109,9 @@ func (all *passwordChanges) changeInEtcd(v view.View, a plan.Account, loginHosts
 	if len(a.Clients) > 0 {
 		add := plan.AddTemporaryUser{User: a.NextTemporaryUser(v)}
 		away := step.LoginSwitch{Clients: a.Clients, User: add.User}
-		before, after = away.Pause(v)
+		var canResume []plan.Safeguard
+		before, after, canResume = away.Pause(v)
+		all.needs = append(all.needs, canResume...)
 		if len(before) == 0 {
 			after = away.Checks(v, step.HasWantedPassword(a.User))
 		}

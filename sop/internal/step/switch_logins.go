@@ -201,11 +201,11 @@ func (s LoginSwitch) IsComplete(v view.View) error {
 }
 
 // Pause returns the steps that pause the clients' Patronis, and those that test their logins and resume them. A paused
-// Patroni that is locked out keeps its primary. A scope that could not be resumed is refused before its pause.
+// Patroni that is locked out keeps its primary. The needs refuse a scope that could not be resumed.
 // Pause leaves out a scope that is paused already, by a user or by an earlier run.
-func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
+func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step, needs []plan.Safeguard) {
 	if !v.ReadsPostgresData {
-		return nil, nil
+		return nil, nil, nil
 	}
 	target := string(advice.TargetEnableAuth)
 	switches := func(i recovery.Instance) bool { return i.Answers() && len(s.on(i.Host, clients.Patroni)) > 0 }
@@ -216,12 +216,14 @@ func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step) {
 		live, _ := recovery.LiveScope(v, scope.Prefix)
 		if r := scope.PauseOnRequest(v); r.Precaution == recovery.PauseFirst {
 			paused := pausedScope{Scope: scope, target: target, hosts: scope.Hosts(v), unpausedRevision: &live.ConfigRevision}
-			first := WithSafeguards(PauseForRepair(v, r, target), recovery.SafeguardsIfPaused(scope.Prefix)...)
+			canResume := recovery.SafeguardsIfPaused(scope.Prefix)
+			needs = append(needs, canResume...)
+			first := WithSafeguards(PauseForRepair(v, r, target), canResume...)
 			pause = append(pause, paused.inLane(v, first, WaitForPause(v, scope))...)
 			resume = append(resume, paused.inLane(v, s.waitForWrites(v, scope), paused.waitForLeader(v), paused.resume())...)
 		}
 	}
-	return pause, resume
+	return pause, resume, needs
 }
 
 // waitForWrites waits until each Patroni that answers now has rewritten the member key that the change of password has
