@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 // runShell runs a command line with bash on the lab's admin host, in a directory of this
@@ -149,11 +150,15 @@ func (p *scenarioRunner) setupShell(id, script string) Action {
 // files of its output.
 func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) error {
 	const timeout = 5 * time.Minute
+	script, err := scenario.WithFailingNegations(script)
+	if err != nil {
+		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
 	began := time.Now()
 	running, stop := ex.Meter.WithTimeout(ctx, timeout)
 	defer stop()
 	// Without the options, only the last command of several would count.
-	o, err := ex.runShell(running, id, "set -e -o pipefail; "+withFailingNegations(script), dir)
+	o, err := ex.runShell(running, id, "set -e -o pipefail; "+script, dir)
 	switch {
 	case ctx.Err() == nil && running.Err() != nil:
 		return ex.Meter.Excuse(fmt.Errorf("it did not exit within %v", timeout), began, timeout)

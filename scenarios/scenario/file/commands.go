@@ -155,11 +155,20 @@ func (f *reader) commandOrShell(n *yaml.Node) (line string) {
 		return command.Quoted(f.command(n, true)...)
 	}
 	errs := len(f.errs)
-	f.mapping(n, yamlKeys{"shell": func(n *yaml.Node) { line = scenario.ShellPrefix + f.text(n) }})
+	f.mapping(n, yamlKeys{"shell": func(n *yaml.Node) { line = scenario.ShellPrefix + f.shell(n) }})
 	if line == "" && len(f.errs) == errs {
 		f.fail(n, "the shell command is missing")
 	}
 	return line
+}
+
+// shell reads commands that must succeed.
+func (f *reader) shell(n *yaml.Node) string {
+	script := f.text(n)
+	if _, err := scenario.WithFailingNegations(script); err != nil {
+		f.fail(n, "%v", err)
+	}
+	return script
 }
 
 // command reads an etcdrill command, and prepares the scenario for it. It returns nil

@@ -133,10 +133,10 @@ func (f *reader) checks(n *yaml.Node) {
 	for _, item := range f.list(n) {
 		var name, script string
 		if errs := len(f.errs); item.Kind != yaml.MappingNode {
-			script = f.text(item)
+			script = f.shell(item)
 		} else if f.mapping(item, yamlKeys{
 			"name":  func(n *yaml.Node) { name = f.text(n) },
-			"shell": func(n *yaml.Node) { script = f.text(n) },
+			"shell": func(n *yaml.Node) { script = f.shell(n) },
 		}); script == "" && len(f.errs) == errs {
 			f.fail(item, "this check has no shell command")
 		}
