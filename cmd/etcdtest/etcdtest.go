@@ -46,6 +46,7 @@ func Start(t testing.TB, options ...Option) *scenarios.Cluster {
 	if err != nil {
 		t.Fatalf("etcdtest: start a cluster: %v", err)
 	}
+	c.Notices = os.Stderr // the test's log is lost if go test times out
 	t.Cleanup(func() {
 		if err := c.Close(context.WithoutCancel(t.Context())); err != nil {
 			t.Errorf("etcdtest: remove the cluster: %v", err)

@@ -185,3 +185,16 @@ func TestExamplesInAnotherModule(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, 3, strings.Count(string(out), "--- PASS: "), "%s", out)
 }
+
+func TestOwnClientFollowsAMigration(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := etcdtest.Start(t, etcdtest.WithMembers(1), etcdtest.WithSpares(1))
+	_, err := c.Client().Put(t.Context(), "k", "v")
+	require.NoError(t, err)
+	_, err = c.Run(t.Context(), "migrate", c.Spares()[0], "-stale=refuse")
+	require.NoError(t, err)
+	got, err := c.Client().Get(t.Context(), "k")
+	require.NoError(t, err)
+	require.Equal(t, "v", string(got.Kvs[0].Value))
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
@@ -25,7 +27,10 @@ import (
 // Call its methods from one goroutine at a time. Its clients are safe for concurrent use,
 // also while Run is in progress.
 type Cluster struct {
-	Executor   *Executor
+	Executor *Executor
+	// Notices, if not nil, is told when Run waits for something that only the caller can do.
+	Notices io.Writer
+
 	forwarders map[string]*rig.Forwarder   // by host
 	client     *clientv3.Client            // nil until there are members
 	injected   []*Injector                 // one for each call of Inject since the last Heal
@@ -135,8 +140,9 @@ func (c *Cluster) run(ctx context.Context, words []string) (rig.Outcome, error) 
 	}
 	defer k.Close()
 	cmd := rig.Command{Args: args, Env: ex.Env, Fill: ex.Fill, Out: ex.Dir.Path(filepath.Join("operators", result.PortableName(fmt.Sprintf("run-%02d-%s", c.runs, args[0]))))}
-	if len(strikes) > 0 {
-		cmd.Moments = k.atMoment
+	cmd.Moments = func(ctx context.Context, process *rig.Held, m moment.Moment) {
+		c.followMembers(ctx, m)
+		k.atMoment(ctx, process, m)
 	}
 	var o rig.Outcome
 	if err = k.begin(ctx); err == nil {

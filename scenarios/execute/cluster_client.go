@@ -18,9 +18,10 @@ import (
 // Endpoints returns the client URLs of the members, in the order of Members. They are ports
 // on 127.0.0.1 that are forwarded into the lab, so any process can connect to them. A host
 // keeps its port for the life of the cluster.
-func (c *Cluster) Endpoints() []string {
-	var urls []string
-	for _, h := range c.Executor.Members {
+func (c *Cluster) Endpoints() []string { return c.endpointsOf(c.Executor.Members) }
+
+func (c *Cluster) endpointsOf(hosts []string) (urls []string) {
+	for _, h := range hosts {
 		if f := c.forwarders[h]; f != nil {
 			urls = append(urls, c.endpoint(f))
 		}
