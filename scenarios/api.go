@@ -33,6 +33,8 @@ type (
 	Summary     = result.Summary
 	Sweep       = scenario.Sweep
 	Verdict     = result.Verdict
+
+	WorkloadOptions = scenario.WorkloadOptions
 )
 
 // The verdicts, and a state of a step for At.
@@ -41,6 +43,12 @@ const (
 	Pass      = result.Pass
 	Unknown   = result.Unknown
 	Violation = result.Violation
+)
+
+// The values of WorkloadOptions.OnExit.
+const (
+	FailOnExit    = scenario.FailOnExit
+	RestartOnExit = scenario.RestartOnExit
 )
 
 // Build starts a lab for an inventory, without a cluster. Remove it with Lab.Down.

@@ -104,8 +104,21 @@ func (p Program) scenarioRun(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return err
 	}
+	spec.Workload, spec.WorkloadOptions = c.Text("workload"), workloadOptions(c)
 	res, err := runner.RunSuite(ctx, spec)
 	return suiteJudged(ctx, res.Verdict, err)
+}
+
+func workloadOptions(c command.Call) scenario.WorkloadOptions {
+	o := scenario.WorkloadOptions{
+		Instances: c.Int("instances"), Ready: c.Text("ready"),
+		Leader: c.Text("leader"), Follower: c.Text("follower"), Lease: c.Duration("lease"),
+		Key: c.Text("key"), Sees: c.Text("sees"), Value: c.Text("value"), Within: c.Duration("within"),
+	}
+	if c.Bool("restart") {
+		o.OnExit = scenario.RestartOnExit
+	}
+	return o
 }
 
 // suiteJudged gives the result of scenarios its exit status.

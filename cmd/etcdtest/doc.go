@@ -10,7 +10,7 @@
 // Start returns a [scenarios.Cluster], and removes it when the test ends. RunScenario runs a
 // [scenarios.Scenario] under load, with all built-in checkers and your own. [RunSuite] runs
 // scenario files or a built-in suite, with a subtest for each scenario. [KillAtEachStep] tests that a
-// procedure can resume. All of them know the targets of [cli.Register].
+// procedure can resume, and [RunClientFaults] that a service survives etcd's faults. All of them know the targets of [cli.Register].
 //
 // No etcd or etcdrill binary and no TestMain is needed: the lab starts the test binary again
 // as its members and as etcdrill, and this package's init function takes over in those

@@ -98,6 +98,9 @@ func configure(t testing.TB, start scenarios.Start, options []Option) settings {
 		fmt.Fprintln(os.Stderr, "Error: cli.Register was called too late: call it from an init function")
 		os.Exit(output.ExitUsage)
 	}
+	if os.Getenv(envInstance) != "" {
+		t.Fatal("etcdtest: an instance of RunClientFaults runs its test up to that call, so the test must start no lab before it")
+	}
 	s, err := defaults(t.ArtifactDir())
 	s.Start = start
 	for _, apply := range options {

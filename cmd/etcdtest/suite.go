@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/result"
+	"github.com/etcdrill/etcdrill/scenarios/runs/runner"
 )
 
 // RunSuite runs what scenario:run would for a pattern: scenario files, directories of them, or built-in tiers,
@@ -16,7 +17,12 @@ import (
 // It takes the options WithInventory, WithLab, WithSeed and WithVersion.
 func RunSuite(t *testing.T, pattern string, options ...Option) {
 	t.Helper()
-	selection := configure(t, scenarios.Start{}, options)
+	runSubtests(t, configure(t, scenarios.Start{}, options), pattern, func([]scenarios.Result) {})
+}
+
+// runSubtests calls ended after the last subtest. The result of one that has not run is zero.
+func runSubtests(t *testing.T, selection settings, pattern string, ended func([]scenarios.Result)) {
+	t.Helper()
 	if !reflect.DeepEqual(selection.Start, scenarios.Start{Etcd: selection.Start.Etcd}) {
 		t.Fatal("etcdtest: each scenario of a suite has its own cluster; remove WithMembers, WithSpares and WithStart")
 	}
@@ -26,18 +32,20 @@ func RunSuite(t *testing.T, pattern string, options ...Option) {
 	if err != nil {
 		t.Fatalf("etcdtest: %v", err)
 	}
-	for _, sc := range all {
-		t.Run(sc.Name, func(t *testing.T) {
+	results := make([]scenarios.Result, len(all))
+	t.Cleanup(func() { ended(results) })
+	for i, sc := range all {
+		t.Run(runner.SituationName(sc), func(t *testing.T) {
 			if selection.Lab != "container" {
 				t.Parallel()
 			}
 			spec := configure(t, sc.Start, []Option{WithLab(selection.Lab), WithSeed(selection.Seed)})
-			runSelected(t, sc, spec.SuiteSpec)
+			runSelected(t, sc, spec.SuiteSpec, &results[i])
 		})
 	}
 }
 
-func runSelected(t *testing.T, sc scenarios.Scenario, spec scenarios.SuiteSpec) {
+func runSelected(t *testing.T, sc scenarios.Scenario, spec scenarios.SuiteSpec, kept *scenarios.Result) {
 	t.Helper()
 	if sc.Start.Postgres != nil && spec.Lab != "container" {
 		t.Skip(`NOT TESTED: PostgreSQL needs WithLab("container"), or ETCDRILL_LAB=container`)
@@ -48,8 +56,9 @@ func runSelected(t *testing.T, sc scenarios.Scenario, spec scenarios.SuiteSpec) 
 	if err != nil {
 		t.Fatalf("etcdtest: run scenario %s: %v", sc.Name, err)
 	}
-	if r := res.Results[0]; r.Verdict == result.Skipped {
-		t.Skip("NOT TESTED: " + strings.Join(r.Reasons, "; "))
+	*kept = res.Results[0]
+	if kept.Verdict == result.Skipped {
+		t.Skip("NOT TESTED: " + strings.Join(kept.Reasons, "; "))
 	}
 	report(t, sc, res)
 }

@@ -28,7 +28,7 @@ const HostBinDir = ToolsDir + "/host-bin"
 // Confined is a user's command that runs in a lab and must not change this machine by
 // accident. It is no defence against a hostile program.
 //
-// On Admin it sees this machine's files, read-only except for Dir, Writable and the
+// On Admin, and on the host of an instance, it sees this machine's files, read-only except for Dir, Writable and the
 // temporary directories. Its /run is empty, so it cannot reach systemd or Docker. On any
 // other host it sees the host's own files, with this machine's programs in /usr.
 // Everywhere it has a /dev of its own, and cannot mount or change the kernel's settings.
@@ -74,7 +74,7 @@ func (l *Lab) Confine(ctx context.Context, c Confined, stdin, stdout, stderr *os
 		return nil, fmt.Errorf("a loopback lab cannot keep a command away from this machine's files and services; lab:doctor says how to allow namespaces: %w", errors.ErrUnsupported)
 	case slices.Contains(l.info.Hosts, c.Host):
 		arg.Root = l.Root(c.Host)
-	case c.Host != Admin:
+	case l.info.Addresses[c.Host] == nil:
 		return nil, fmt.Errorf("%w: %s", ErrNoHost, c.Host)
 	}
 	return l.exec(ctx, c.Host, c.Executable, []string{confineRole, string(encode(arg))}, c.Env, "/", stdin, stdout, stderr)

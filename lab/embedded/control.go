@@ -42,6 +42,9 @@ const (
 	opClock    op = "clock"
 	opDisk     op = "disk"
 	opReboot   op = "reboot"
+
+	opConnections op = "connections"
+	opReset       op = "reset"
 )
 
 type request struct {
@@ -55,7 +58,7 @@ type request struct {
 	Argv     []string        `json:",omitempty"`
 	Env      []string        `json:",omitempty"`
 	Dir      string          `json:",omitempty"`
-	Address  netip.AddrPort  `json:",omitzero"` // socket: what it is to be connected to
+	Address  netip.AddrPort  `json:",omitzero"` // socket: what it is to be connected to; reset: the other end
 	V6       bool            `json:",omitempty"`
 	On       bool            `json:",omitempty"`
 	Signal   syscall.Signal  `json:",omitempty"`
@@ -77,6 +80,8 @@ type reply struct {
 	Done  []string      `json:",omitempty"`
 
 	Address netip.AddrPort `json:",omitzero"` // to connect the socket to
+
+	Connections []Connection `json:",omitempty"`
 
 	Counters map[netswitch.Link]netswitch.Counter `json:",omitempty"`
 	Counts   *baddisk.Counts                      `json:",omitempty"`

@@ -24,7 +24,8 @@
 // A Go process cannot enter another process's user namespace. Instead, the supervisor
 // listens on a Unix socket in the lab's directory. On request it starts processes with
 // the caller's standard streams, and hands out sockets that were created inside a host.
-// Every lab has two extra hosts for this: Admin for etcdrill and Client for the workload.
+// Every lab has two extra hosts for this: Admin for etcdrill and Client for the load.
+// Spec.Instances adds one for each instance of a user's client.
 //
 // # Cleanup
 //

@@ -70,7 +70,7 @@ func Up(ctx context.Context, s Spec) (*Lab, error) {
 	if s.Name != filepath.Base(filepath.Clean("/"+s.Name)) && s.Name != "" || strings.HasPrefix(s.Name, ".") {
 		return nil, fmt.Errorf("invalid lab name %q: it must not contain a slash or start with a dot", s.Name)
 	}
-	nodes, err := plan(s.Hosts, s.Inventory)
+	nodes, err := plan(s.Hosts, s.Inventory, s.Instances)
 	if err != nil {
 		return nil, err
 	}
@@ -303,10 +303,10 @@ func privileged() bool {
 	return os.Geteuid() == 0 && data[0].Effective&need == need
 }
 
-// plan lays out the lab's hosts and picks addresses for Admin and Client. For each address
+// plan lays out the lab's hosts and picks addresses for Admin, Client and the instances. For each address
 // family in use, they get the highest free addresses in the network of its first host. An
 // address that appears anywhere in the inventory is not free.
-func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
+func plan(hosts []string, inventory []byte, instances int) ([]nodeSpec, error) {
 	if len(hosts) == 0 {
 		return nil, errors.New("a lab needs at least one host")
 	}
@@ -330,7 +330,11 @@ func plan(hosts []string, inventory []byte) ([]nodeSpec, error) {
 		}
 		nodes = append(nodes, nodeSpec{Name: h, Addrs: []netip.Addr{a}, Guest: true})
 	}
-	for _, name := range []string{Admin, Client} {
+	extra := []string{Admin, Client}
+	for i := range instances {
+		extra = append(extra, InstanceHost(i+1))
+	}
+	for _, name := range extra {
 		n := nodeSpec{Name: name}
 		for _, first := range firsts {
 			a, ok := highestFree(first, func(a netip.Addr) bool {

@@ -547,7 +547,7 @@ func TestUpRefuses(t *testing.T) {
 }
 
 func TestPlan(t *testing.T) {
-	nodes, err := plan([]string{"10.10.10.10", "10.10.10.254"}, []byte("vip_address: 10.10.10.253/24"))
+	nodes, err := plan([]string{"10.10.10.10", "10.10.10.254"}, []byte("vip_address: 10.10.10.253/24"), 0)
 	require.NoError(t, err)
 	require.Len(t, nodes, 4)
 	require.Equal(t, "10.10.10.252", nodes[2].Addrs[0].String())

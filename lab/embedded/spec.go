@@ -43,6 +43,9 @@ type Spec struct {
 	Seed      int64     // random seed for link faults
 	Started   time.Time // start time reported in Info; default now
 
+	// Instances is the number of further hosts like Client, which InstanceHost names.
+	Instances int
+
 	// Executable is a binary whose main function calls Main. The default is the running
 	// binary.
 	Executable string

@@ -78,6 +78,10 @@ func (s *supervisor) handle(conn *net.UnixConn, r request, files []*os.File) {
 		out.Counts, err = s.setDisk(r)
 	case opCounters:
 		out.Counters = s.counters()
+	case opConnections:
+		out.Connections, err = s.connections(r)
+	case opReset:
+		out.Connections, err = s.resetConnections(r)
 	case opDown:
 		s.logf("stop requested")
 		s.down(r.Keep, func() { _ = send(conn, reply{}) })

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,6 +71,8 @@ type Harm struct {
 
 	rule netswitch.Rule // of Remedy.Links
 	disk baddisk.Fault  // of Remedy.Disks
+
+	paused, partitioned []string // instances of the workload
 }
 
 // Effects say what a fault does to the members on its hosts. The checks use them to distinguish damage
@@ -116,6 +119,8 @@ type Ground struct {
 	// Clients are the workload clients that know only the endpoints they started with. It is
 	// nil if there are none.
 	Clients Restarted
+	// Instances is nil unless a user's client runs.
+	Instances Instances
 	// Acked, if not nil, is called for each acknowledged write of the Write fault.
 	Acked func(key string, revision int64)
 	// Images is a directory on this machine in which faults store copies of files.
@@ -260,7 +265,7 @@ func (w *Wound) UnreachableFrom(from string) []string {
 // Strike injects a fault. It first writes the Remedy to the journal. The error wraps ErrMasked if an
 // earlier fault in g has left this one nothing to act on.
 func Strike(ctx context.Context, g *Ground, f Fault) (*Wound, error) {
-	if err := f.Probe(g); err != nil {
+	if err := cmp.Or(ProbeWorkload(g, f), f.Probe(g)); err != nil {
 		return nil, fmt.Errorf("%s: %w", f, err)
 	}
 	harm, err := f.Plan(ctx, g)

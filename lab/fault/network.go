@@ -71,6 +71,8 @@ func (l links) String() string {
 	switch {
 	case l.kind == "firewall":
 		return fmt.Sprintf("block port %d of %s with a firewall", l.rule.Ports[0], l.from)
+	case l.to == "" && l.from.IsInstance():
+		return fmt.Sprintf("isolate %s from the members", l.from)
 	case l.to == "":
 		return fmt.Sprintf("isolate %s from the other members", l.from)
 	case !l.both:
@@ -130,7 +132,12 @@ func (l links) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		}
 	}
 	h, err := onLinks(ctx, g, pairs, l.rule)
-	h.Effects = l.effects
+	if !l.from.IsInstance() {
+		h.Effects = l.effects
+	}
+	if l.rule.Cut && len(l.rule.Ports) == 0 {
+		h.partitioned = g.partitionedInstances(ctx, pairs)
+	}
 	if l.to == "" {
 		h.Hosts = sorted(from) // the other hosts are healthy
 	}

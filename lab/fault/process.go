@@ -98,7 +98,7 @@ func (k kill) Plan(ctx context.Context, g *Ground) (Harm, error) {
 }
 
 // Pause sends SIGSTOP to etcd on a role's hosts, like a stalled virtual machine. Removing
-// the fault resumes it.
+// the fault resumes it. The role may also be an instance of the workload.
 func Pause(who Role) Fault { return pause{who} }
 
 type pause struct{ who Role }
@@ -117,6 +117,9 @@ func (p pause) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	hosts, err := g.Cast.Hosts(ctx, g, p.who)
 	if err != nil {
 		return Harm{}, err
+	}
+	if p.who.IsInstance() {
+		return pauseInstance(g, hosts[0]), nil
 	}
 	lab := g.Lab.(Members)
 	silent := false

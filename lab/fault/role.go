@@ -14,7 +14,7 @@ import (
 )
 
 // A Role is the target of a fault. It is resolved when the fault is injected. An IP
-// address stands for the host that has it.
+// address stands for the host that has it, and instance-N for that instance of the workload.
 type Role string
 
 // The roles.
@@ -29,17 +29,21 @@ const (
 	Target    Role = "target"   // the host that the current step acts on
 	Others    Role = "others"   // all members except the subject
 	Voters    Role = "voters"   // all voters
-	Client    Role = "client"   // the host that runs the workload
+	Client    Role = "client"   // the hosts of the load and of the workload's instances
 	Admin     Role = "operator" // the admin host, where etcdrill runs
 	Everyone  Role = "everyone" // all members and the subject
 	// Bystander is one voter that is neither the subject nor the target. It is a follower if
 	// possible.
 	Bystander Role = "bystander"
+	// Acting is the instance of the workload that acts as the leader, or else the first.
+	Acting Role = "acting"
+	// Connected is the member that serves that instance.
+	Connected Role = "connected"
 )
 
 // Roles returns all named roles.
 func Roles() []Role {
-	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone, Bystander}
+	return []Role{Leader, Follower, Followers, Minority, Majority, Learner, Subject, Target, Others, Voters, Client, Admin, Everyone, Bystander, Acting, Connected}
 }
 
 // ErrNoRole reports that a role is unknown, or that no host has it now.
@@ -47,7 +51,7 @@ var ErrNoRole = errors.New("no host has this role")
 
 // Check validates a role before anything runs.
 func (r Role) Check() error {
-	if slices.Contains(Roles(), r) {
+	if slices.Contains(Roles(), r) || r.IsInstance() {
 		return nil
 	}
 	if _, err := netip.ParseAddr(string(r)); err == nil {
@@ -95,12 +99,18 @@ func (t Troupe) Hosts(ctx context.Context, g *Ground, r Role) ([]string, error) 
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
+	if r.IsInstance() || r == Connected {
+		return g.workloadRole(ctx, r, t.Members())
+	}
 	var hosts []string
 	switch r {
 	case Admin:
 		hosts = []string{t.Hands[0]}
 	case Client:
 		hosts = []string{t.Hands[1]}
+		if _, hasOwnHosts := g.Lab.(Sockets); hasOwnHosts {
+			hosts = append(hosts, g.instanceHosts()...)
+		}
 	case Subject:
 		if t.Subject != "" {
 			hosts = []string{t.Subject}

@@ -52,7 +52,7 @@ func (ex *Executor) operators() []check.Operator {
 		o := check.Operator{
 			Name: p.Title(), Args: p.args, Began: p.Outcome.Began, Ended: p.Outcome.Ended, Status: p.Outcome.Status, Wanted: wanted,
 			Killed: p.Outcome.Killed, Before: p.before, After: p.after, Audit: p.audit, Budget: p.budget(ex.Profile.Rate), Records: result.CheckerRecords(p.Outcome.Journal),
-			WholeCluster: p.WholeCluster || scenario.ProcedureOf(p.args[0]).WholeCluster, Script: p.isScript || p.Program != "",
+			WholeCluster: p.WholeCluster || scenario.ProcedureOf(p.args[0]).WholeCluster, Script: p.isScript || p.Program != "" || p.inProcess != nil,
 		}
 		if ex.ReplacesBudget() {
 			o.Budget = nil

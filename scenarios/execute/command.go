@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
@@ -37,6 +38,9 @@ func (ex *Executor) runOne(ctx context.Context, number int, r Invocation) invoca
 	}
 	if found.Verdict == result.Pass {
 		found = ex.findingFor(ctx, ex.checkOutcome(ctx, p))
+	}
+	if found.Verdict == result.Pass {
+		found = ex.findingFor(ctx, ex.workload.renewCertificates(ctx))
 	}
 	if p.suspendsFollowing {
 		_ = ex.Rig.Follow(ex.Members) // the checks report a broken inventory
@@ -93,7 +97,9 @@ func (ex *Executor) resolve(ctx context.Context, number int, p *invocationResult
 	p.isScript = scenario.IsScript(args)
 	p.before = slices.Clone(ex.Members)
 	p.after = slices.Clone(ex.Members)
-	p.out = filepath.Join("operators", result.PortableName(fmt.Sprintf("%02d-%s", number, args[0])))
+	if p.inProcess == nil {
+		p.out = filepath.Join("operators", result.PortableName(fmt.Sprintf("%02d-%s", number, args[0])))
+	}
 	return nil
 }
 
@@ -144,6 +150,13 @@ func hasSucceeded(o rig.Outcome) bool { return o.Status == output.ExitOK && !o.K
 func (ex *Executor) runProcess(ctx context.Context, p *invocationResult) (rig.Outcome, error) {
 	if p.isScript {
 		return ex.runScript(ctx, p)
+	}
+	if p.inProcess != nil {
+		o := rig.Outcome{Began: time.Now()}
+		p.inProcess(ctx)
+		o.Ended = time.Now()
+		p.setFinding(procedureVerdict(p.Invocation, exit{Outcome: o, isInterrupted: ctx.Err() != nil}))
+		return o, nil
 	}
 	fill := func(ctx context.Context, words []string) ([]string, error) { // for a fault's command
 		return ex.Fill(ctx, ex.Rig.TwinLayout().Renamed.ReplaceEach(words))

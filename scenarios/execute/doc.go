@@ -11,6 +11,7 @@
 //	health_interval.go    the wait for a settled cluster before a script
 //	turn.go               a cluster that is prepared before its faults are known
 //	load.go, postgres.go  the clients
+//	workload*.go          the user's own client
 //	collect.go            what the checkers get; summarize.go measures each command
 //	cluster*.go           Cluster, for Go tests and users' checks
 //

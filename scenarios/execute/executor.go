@@ -47,7 +47,7 @@ type Executor struct {
 	cancelLoad func()       // aborts the calls of the load; nil before it has started
 	pending    *pendingLoad // nil unless the load waits for the end of a disaster
 
-	stopWorkload  func() // nil unless the user's client runs
+	workload      *userWorkload // nil unless the scenario has a user's own client
 	postgresSteps scenario.PostgresSteps
 
 	isSettingUp  bool

@@ -122,7 +122,7 @@ func (ex *Executor) faultsDialFrom(endpoint string) string {
 // probe returns an error if a fault cannot be injected in this lab.
 func (k *Injector) probe() error {
 	for _, p := range k.strikes {
-		if err := p.Fault.Probe(k.Env); err != nil {
+		if err := cmp.Or(fault.ProbeWorkload(k.Env, p.Fault), p.Fault.Probe(k.Env)); err != nil {
 			return fmt.Errorf("%s: %w", p.Fault, err)
 		}
 	}
@@ -191,7 +191,7 @@ func (k *Injector) inject(ctx context.Context, p *strikeState, m moment.Moment) 
 	p.at, p.injected = m, true
 	var err error
 	p.wound, err = fault.Strike(ctx, k.Env, p.Fault)
-	isMasked := errors.Is(err, fault.ErrMasked)
+	isMasked := errors.Is(err, fault.ErrMasked) || errors.Is(err, fault.ErrNotConnected)
 	if k.random && (isMasked || errors.Is(err, fault.ErrNoRole)) {
 		p.injected, p.ended = false, true
 		return nil
@@ -396,6 +396,8 @@ func faultVerdict(err error) result.Verdict {
 		return result.Violation
 	case errors.Is(err, errors.ErrUnsupported):
 		return result.Skipped
+	case errors.Is(err, errNotReady):
+		return result.Unknown
 	}
 	return result.Infra
 }

@@ -31,6 +31,8 @@ type Invocation struct {
 	Unlisted      bool // not among the procedures of the summary
 	// Program, if not empty, runs in place of etcdrill with the same arguments. It keeps no journal.
 	Program string
+	// inProcess, if not nil, is called in place of starting a process.
+	inProcess func(ctx context.Context)
 	// Status is the expected exit status. Output is text that the output must contain.
 	Status int
 	Output string

@@ -161,7 +161,7 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 		Description: description, Rerun: rerun,
 		Rig: t.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Group: scenario.GroupOf(sc.Start), Seed: p.seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions,
-			Renumber: spec.handOver != nil && t.ServesPlainText()}),
+			Renumber: spec.handOver != nil && t.ServesPlainText(), Instances: len(sc.InstanceHosts())}),
 		Limits: append(spec.limitsOf(sc), t.Limits...),
 		Phases: p.phases, Ended: p.finish, Postgres: sc.Start.Postgres,
 	})
@@ -206,7 +206,7 @@ func RerunCommand(r Result, prefix string) string {
 	if file := r.Scenario.File; file != "" {
 		what = command.Quoted(file + r.Scenario.Selector)
 	}
-	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d", prefix, what, r.Scenario.InventoryFlag+r.Scenario.EtcdFlag, r.Seed)
+	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d", prefix, what, r.Scenario.WorkloadFlags+r.Scenario.InventoryFlag+r.Scenario.EtcdFlag, r.Seed)
 	if lab := LabOf(r); lab != rig.EmbeddedLab {
 		again += " -lab=" + lab
 	}

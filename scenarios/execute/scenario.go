@@ -103,6 +103,9 @@ func (p *scenarioRunner) configure(ex *Executor) error {
 	ex.WastedBytes = int64(sc.Start.Waste) << 20
 	ex.Changes.Off = !p.scope.IsFile && !p.scope.IsScript
 	ex.Changes.Intended = p.sc.IntendedChanges
+	if key := sc.WorkloadOptions.Key; key != "" {
+		ex.Changes.Intended.Keys = append(slices.Clone(sc.IntendedChanges.Keys), key)
+	}
 	p.injector.invariants = scenario.ProcedureOf(sc.Procedure).Invariants
 	return nil
 }
@@ -113,6 +116,10 @@ func (p *scenarioRunner) prepareFaults(ex *Executor) (err error) {
 	sc := p.sc
 	if p.injector, err = ex.NewInjector(sc.Strikes, scenario.SubjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return err
+	}
+	if sc.Workload != "" {
+		ex.workload = newUserWorkload(ex, sc, p.injector)
+		p.injector.Env.Instances = ex.workload
 	}
 	ex.userPath = p.spec.UserPath
 	ex.script = scriptSettings{dir: sc.Dir, timeout: p.sc.ScriptTimeout, mayStop: sc.Ending.MayStop, injector: p.injector}

@@ -72,6 +72,10 @@ func (p *scenarioRunner) mainCommand(ex *Executor) Invocation {
 	r.mayBeKilled = ending.MayDie
 	r.Output = ex.Rig.Backend.Here(ending.Says)
 
+	if p.sc.Procedure == scenario.WorkloadVerb {
+		r.inProcess = ex.workload.outlastFaults
+		r.audited = false
+	}
 	r.Begin = func(ctx context.Context, args []string) error { return p.beginMain(ctx, ex, args) }
 	r.Moments = p.injector.atMoment
 	r.End = func(ctx context.Context, _ []string) error { return p.removeFaults(ctx, ex) }
@@ -86,8 +90,10 @@ func (p *scenarioRunner) mainCommand(ex *Executor) Invocation {
 func (p *scenarioRunner) beginMain(ctx context.Context, ex *Executor, args []string) (err error) {
 	p.mainArgs = args
 	p.voters = len(ex.Members)
-	if err := p.startWorkload(ctx, ex); err != nil {
-		return err
+	if ex.workload != nil {
+		if err := ex.workload.start(ctx); err != nil {
+			return err
+		}
 	}
 	if subject := scenario.SubjectOf(args); subject != "" { // LEADER has been resolved by now
 		p.injector.SetSubject(subject)
@@ -98,7 +104,7 @@ func (p *scenarioRunner) beginMain(ctx context.Context, ex *Executor, args []str
 	if p.mayBeginWithDisaster() {
 		return p.noteDisaster(ctx, ex)
 	}
-	if p.scope.IsScript {
+	if p.scope.IsScript || p.sc.Procedure == scenario.WorkloadVerb {
 		return nil // asking a paused member for its term would use up five seconds of the fault
 	}
 	ex.StartTerm = ex.RaftTerm(ctx)

@@ -37,6 +37,7 @@ func (p *scenarioRunner) recoverAndCheck(ctx context.Context, ex *Executor) erro
 	if err := p.compareFinalState(ctx, ex); err != nil {
 		return err
 	}
+	ex.workload.awaitRecovery(ctx)
 	ex.RunChecks(ctx, judge.Recovered)
 	if hadLoad := ex.Load != nil || ex.History != nil; !hadLoad && len(ex.Members) > 0 {
 		ex.RunChecks(ctx, judge.LoadStopped) // the members still have to agree

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -72,14 +73,8 @@ func (ex *Executor) AttendShell(ctx context.Context, out string, spec rig.ShellS
 		return o, err
 	}
 	defer spec.Stderr.Close()
-	if spec.Dir != "" {
-		if spec.Dir, err = filepath.Abs(spec.Dir); err != nil {
-			return o, err
-		}
-	}
-	spec.Env, spec.Members = map[string]string{}, ex.Members
-	if maps.Copy(spec.Env, ex.Env); ex.userPath != "" {
-		spec.Env["PATH"] = ex.userPath
+	if spec, err = ex.completeShell(spec); err != nil {
+		return o, err
 	}
 	o.Began = time.Now()
 	p, err := ex.Rig.StartShell(ctx, spec)
@@ -108,6 +103,18 @@ func (ex *Executor) AttendShell(ctx context.Context, out string, spec rig.ShellS
 		return o, fmt.Errorf("%w: %s", rig.ErrInfrastructure, limit.reason())
 	}
 	return o, nil
+}
+
+// completeShell gives a user's command the present members and environment.
+func (ex *Executor) completeShell(spec rig.ShellSpec) (_ rig.ShellSpec, err error) {
+	spec.Env, spec.Members = map[string]string{}, slices.Clone(ex.Members)
+	if maps.Copy(spec.Env, ex.Env); ex.userPath != "" {
+		spec.Env["PATH"] = ex.userPath
+	}
+	if spec.Dir != "" {
+		spec.Dir, err = filepath.Abs(spec.Dir)
+	}
+	return spec, err
 }
 
 // shellAction runs a shell command before or after the procedure.

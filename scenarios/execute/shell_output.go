@@ -58,7 +58,6 @@ func readFrom(path string, offset int64) ([]byte, error) {
 
 // timeOutput returns the lines of a command with their times, once it has ended.
 func timeOutput(out string, done <-chan struct{}) []result.OutputLine {
-	const longestLine = 400
 	reader := newOutputReader(out)
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -72,13 +71,19 @@ func timeOutput(out string, done <-chan struct{}) []result.OutputLine {
 		text, _ := reader.next(ended) // the caller reads the files again, and reports an error
 		now := time.Now().UTC()
 		for _, line := range rig.OutputLines(text) {
-			if len(line) > longestLine {
-				line = wording.WholeWords(line, longestLine) + " ..."
-			}
-			kept.add(result.OutputLine{At: now, Text: strings.ToValidUTF8(line, "")})
+			kept.add(result.OutputLine{At: now, Text: clipLine(line)})
 		}
 	}
 	return kept.all()
+}
+
+// clipLine makes a line fit for a report.
+func clipLine(line string) string {
+	const longestLine = 400
+	if len(line) > longestLine {
+		line = wording.WholeWords(line, longestLine) + " ..."
+	}
+	return strings.ToValidUTF8(line, "")
 }
 
 // keptLines holds the start and the end of an output.

@@ -118,20 +118,16 @@ func (why notRun) line(checks []string) string {
 type executor interface {
 	// MustSucceed runs a shell command in a directory. The id names the files of its output.
 	MustSucceed(ctx context.Context, id, script, dir string) error
-	// CheckPostgres and CheckWorkload stop those clients if they run, and record the results.
+	// CheckPostgres stops its clients if they run, and records the results.
 	CheckPostgres(ctx context.Context)
-	CheckWorkload()
+	// StopWorkload returns what the user's client has done. It reports false if that does not run.
+	StopWorkload(ctx context.Context) (WorkloadEnd, bool)
 	// SwitchOver moves the primary, and waits until the virtual IP has followed.
 	SwitchOver(ctx context.Context) error
 }
 
 func (ev *Evidence) checkPostgres(ctx context.Context) error {
 	ev.Executor.CheckPostgres(ctx)
-	return nil
-}
-
-func (ev *Evidence) checkWorkload(context.Context) error {
-	ev.Executor.CheckWorkload()
 	return nil
 }
 

@@ -57,9 +57,13 @@ func checkTable(s Scope) []checkRow {
 				"still paused"},
 		},
 	}, {
-		at: Recovered | CommandsEnded, applies: s.HasWorkload, record: (*Evidence).checkWorkload,
+		at: Recovered | CommandsEnded, applies: len(s.Workload) > 0, record: (*Evidence).checkWorkload,
+		names: func() []string { return s.Workload },
 		checks: []description{
-			{WorkloadCheck, inScenarios, "the scenario's own `workload` does not fail"},
+			{WorkloadCheck, withWorkload, "every instance becomes ready, and none fails"},
+			{OneLeaderCheck, withWorkload, "two instances never act as the leader at the same time"},
+			{LeaderReturnsCheck, withWorkload, "an instance acts as the leader after the faults"},
+			{SeesLatestCheck, withWorkload, "every instance prints the latest value of the key within the limit"},
 		},
 	}, {
 		at: Recovered, applies: true, needsMembers: true, record: (*Evidence).runStandingInspections,
@@ -203,8 +207,13 @@ const (
 
 const bootCheck = "starts-at-boot"
 
-// WorkloadCheck fails if the user's own client does.
-const WorkloadCheck = "workload"
+// The checks of the user's own client.
+const (
+	WorkloadCheck      = "workload"
+	OneLeaderCheck     = "one-leader"
+	LeaderReturnsCheck = "leader-returns"
+	SeesLatestCheck    = "sees-latest"
+)
 
 // A description is a check's line in the manual.
 type description struct {
@@ -221,6 +230,7 @@ const (
 	inScenarios       section = "Scenarios"
 	afterDisaster     section = "Scripts that [begin with a disaster](scripts.md#testing-a-recovery)"
 	withPostgres      section = "Runs with [PostgreSQL](scenarios.md#postgresql)"
+	withWorkload      section = "Runs with [your own service](services.md)"
 	ofProcedures      section = "Procedures of etcdrill, but not scripts"
 	inSingleScenarios section = "Scenarios that [ask for them](scenarios.md#more-checks)"
 )
@@ -234,7 +244,7 @@ func CheckList() string {
 		}
 	}
 	var b strings.Builder
-	for _, s := range []section{everyRun, inScenarios, afterDisaster, withPostgres, ofProcedures, inSingleScenarios} {
+	for _, s := range []section{everyRun, inScenarios, afterDisaster, withPostgres, withWorkload, ofProcedures, inSingleScenarios} {
 		fmt.Fprintf(&b, "\n### %s\n\n| check | passes if |\n|---|---|\n%s", s, lines[s])
 	}
 	return b.String()

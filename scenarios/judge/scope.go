@@ -17,7 +17,7 @@ type Scope struct {
 	Restarts     bool
 	TriesClients bool          // a rehearsal tries the clients in the files of its twin
 	HasBackup    bool          // the scenario mentions a backup, so an empty cluster is not the goal of a recovery
-	HasWorkload  bool          // the user's own client runs
+	Workload     []string      // the checks of the user's own client; empty if none runs
 	MaxWriteGap  time.Duration // if it is set, it alone decides whether an outage is a violation
 	Inspections  []Inspection
 

@@ -49,6 +49,9 @@ func (d Dir) WriteReport(sum Summary, e check.Evidence) error {
 	if r.Output, err = d.scriptOutput(sum.Procedures); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
+	if r.Instances, err = d.reportedInstances(); err != nil {
+		return fmt.Errorf("write the report: %w", err)
+	}
 	return WritePage(d.Path(ReportFile), r.WriteHTML)
 }
 

@@ -19,6 +19,7 @@ import (
 //
 //	run.json          identifies the run; written at the start
 //	journal.jsonl     the journals of all etcdrill processes, concatenated
+//	workload.json     the processes and the output of the user's own client
 //	history.jsonl     the requests and results of the workload's clients
 //	events.jsonl      the changes of the workload's keys, as a member reports them
 //	summary.json      see Summary

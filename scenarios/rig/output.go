@@ -20,9 +20,12 @@ var (
 	ansibleFailure = regexp.MustCompile(`^(?:fatal|failed): \[([^\]]*)\].*? => (\{.*)$`)
 )
 
+// WithoutTerminalCodes removes colors and the like.
+func WithoutTerminalCodes(output string) string { return terminalCode.ReplaceAllString(output, "") }
+
 // OutputLines returns the lines of a command's output as a terminal would show them.
 func OutputLines(output string) (lines []string) {
-	for line := range strings.Lines(terminalCode.ReplaceAllString(output, "")) {
+	for line := range strings.Lines(WithoutTerminalCodes(output)) {
 		line = strings.TrimRight(seeStatus.ReplaceAllString(line, ""), " \r\n")
 		if line = strings.TrimSpace(line[strings.LastIndexByte(line, '\r')+1:]); line != "" && !progressLine.MatchString(line) {
 			lines = append(lines, withoutStack(line))

@@ -62,6 +62,8 @@ type Spec struct {
 	// than the inventory's; see embedded.Spec.
 	Loopback bool
 	Renumber bool // see embedded.Spec
+	// Instances is the number of hosts for a user's client. A container lab has none.
+	Instances int
 
 	layout   layout.Layout // zero for none
 	captured *CapturedTwin // nil for none
@@ -105,7 +107,7 @@ func startLab(ctx context.Context, spec Spec) (*Rig, error) {
 		Root: spec.Root, Hosts: hosts, Inventory: spec.Inventory, Seed: spec.Seed,
 		Executable: spec.Executable, Mounts: spec.Mounts, Disks: spec.Disks, DataDir: spec.layout.DataDir,
 		Version: spec.Version, Versions: spec.Versions, Environment: environment, Loopback: spec.Loopback,
-		Renumber: spec.Renumber, TimerSlack: slack,
+		Renumber: spec.Renumber, TimerSlack: slack, Instances: spec.Instances,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the lab: %w", err)

@@ -18,11 +18,14 @@ import (
 
 // A ShellSpec describes a user's command line that bash runs in a lab.
 type ShellSpec struct {
-	Line    string // empty is an interactive shell
-	Host    string // of an embedded lab; empty is the admin host
-	Dir     string // absolute; empty is the lab's directory, or /root on a host
-	Env     map[string]string
-	Members []string // hosts whose client URLs are etcdctl's endpoints
+	Line string // empty is an interactive shell
+	Host string // of an embedded lab; empty is the admin host
+	Dir  string // absolute; empty is the lab's directory, or /root on a host
+	Env  map[string]string
+	// Instance is the host of a user's client. The command has its network, and the files of the admin host.
+	// On a container lab it has the admin host's network too.
+	Instance string
+	Members  []string // hosts whose client URLs are etcdctl's endpoints
 
 	Stdin, Stdout, Stderr *os.File
 	Terminal              bool // stdin is a pseudo-terminal
@@ -68,6 +71,9 @@ func (r *Rig) StartShell(ctx context.Context, spec ShellSpec) (_ *ShellProcess, 
 		Host: cmp.Or(spec.Host, embedded.Admin), Argv: []string{"bash", "--rcfile", toolPath(shellRC)},
 		Dir: cmp.Or(spec.Dir, r.Backend.Dir()), Writable: []string{r.Backend.Dir()},
 		Tools: tools, Executable: r.Executable, Program: shellProgram, Terminal: spec.Terminal,
+	}
+	if spec.Instance != "" && r.Lab != nil {
+		c.Host = spec.Instance
 	}
 	if spec.Host != "" {
 		c.Dir = "/root"

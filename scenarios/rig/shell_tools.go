@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/rig/backend"
 	"github.com/etcdrill/etcdrill/scenarios/rig/hosttools"
@@ -150,6 +151,24 @@ func (r *Rig) execEtcdTool(name, host string) string {
 		fmt.Fprintf(&code, "[ ! -x %[1]s ] || exec %[1]s \"$@\"\n", ssh.Quote(filepath.Join(dir, name)))
 	}
 	return code.String() + "exec " + toolPath("libexec/"+name) + ` "$@"`
+}
+
+// RenewCertificate gives a running command the present CA and a certificate from it, if the CA has changed.
+// The files keep their paths.
+func (r *Rig) RenewCertificate(ctx context.Context, p *ShellProcess, members []string) error {
+	files, _, err := r.clientFiles(ctx, members)
+	if err != nil {
+		return err
+	}
+	if old, _ := os.ReadFile(filepath.Join(p.Tools, "ca.crt")); string(old) == files["ca.crt"] { // both are empty without TLS
+		return nil
+	}
+	for name, content := range files {
+		if err := atomicfile.Write(filepath.Join(p.Tools, name), []byte(content), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // clientFiles returns a client certificate as files of the tools directory, and etcdctl's

@@ -14,7 +14,7 @@ func ScopeOf(s Scenario) judge.Scope {
 		IsFile:      s.File != "",
 		IsScript:    RunsScript(s),
 		Restarts:    restartsAtEnd(s),
-		HasWorkload: s.Workload != "",
+		Workload:    s.workloadChecks(),
 		MaxWriteGap: s.MaxWriteGap,
 		Inspections: s.Inspections,
 	}

@@ -19,6 +19,7 @@ func Sentence(s Scenario) string {
 		words = append(words, "with mutant "+s.Mutant)
 	}
 	switch ending := s.Ending.String(); {
+	case s.Procedure == WorkloadVerb:
 	case !RunsScript(s):
 		words = append(words, ending)
 	case ending != Ending{}.String(): // above a verdict, it must not read like what happened
@@ -60,6 +61,8 @@ func FaultDescriptions(s Scenario) (words []string) {
 // MomentInWords describes a moment of a scenario's command.
 func MomentInWords(s Scenario, at moment.At) string {
 	switch {
+	case s.Procedure == WorkloadVerb && at.Step == "":
+		return "once it is ready"
 	case !RunsScript(s):
 	case at == moment.Afterwards():
 		return "after the script"

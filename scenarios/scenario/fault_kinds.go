@@ -20,6 +20,8 @@ type faultKind struct {
 	hits       faultAim
 	// momentary is set if there is nothing to remove, so that it has no duration.
 	momentary bool
+	// takesInstance is set if its target may be an instance of the workload.
+	takesInstance bool
 	// at is the state of the step in which it is injected; by default, before the step.
 	at    journal.State
 	build faultBuilder
@@ -52,6 +54,7 @@ func faultGroups() []faultGroup {
 	return []faultGroup{
 		{"Members and hosts", processFaults()},
 		{"Network", networkFaults()},
+		{"The workload's connections", connectionFaults()},
 		{"etcdrill itself", operatorFaults()},
 		{"Disks and data", diskFaults()},
 		{"Lasting damage", damageFaults()},
@@ -110,7 +113,7 @@ func processFaults() []faultKind {
 	return []faultKind{
 		{name: "kill", help: "SIGKILL to etcd; systemd restarts it", momentary: true, build: onRole(fault.Kill)},
 		{name: "crash", help: "SIGKILL to etcd, which stays down", build: onRole(fault.Crash)},
-		{name: "pause", help: "SIGSTOP to etcd", build: onRole(fault.Pause)},
+		{name: "pause", help: "SIGSTOP to etcd, or to an instance", takesInstance: true, build: onRole(fault.Pause)},
 		{name: "power-off", help: "switches the host off", build: onRole(fault.PowerOff)},
 		{name: "reboot", help: "switches the host off and on", momentary: true, build: onRole(fault.PowerCycle)},
 		{name: "power-loss", help: "reboots the host; unsynced data is lost", momentary: true, build: onRole(fault.PowerLoss)},
@@ -125,7 +128,7 @@ func linkFault(name, help string, value parameter, rule func(faultValue) netswit
 	build := func(who fault.Role, v faultValue) fault.Fault {
 		return fault.Degrade(who, cmp.Or(v.options["to"].role(), fault.Everyone), rule(v))
 	}
-	return faultKind{name: name, help: help, value: value, options: append([]parameter{optional("to", role())}, more...), build: build}
+	return faultKind{name: name, help: help, value: value, options: append([]parameter{optional("to", role())}, more...), takesInstance: true, build: build}
 }
 
 func networkFaults() []faultKind {
@@ -139,9 +142,9 @@ func networkFaults() []faultKind {
 		return fault.Degrade(fault.Admin, who, netswitch.Rule{Cut: true, Ports: []int{v.number}})
 	}
 	return []faultKind{
-		{name: "isolate", help: "partitions it from the other members", build: onRole(fault.Isolate)},
-		{name: "cut", help: "cuts its link to ROLE", value: role(), build: withWord(fault.Cut)},
-		{name: "cut-to", help: "drops its packets to ROLE, one way", value: role(), build: withWord(fault.CutOneWay)},
+		{name: "isolate", help: "partitions it from the other members", takesInstance: true, build: onRole(fault.Isolate)},
+		{name: "cut", help: "cuts its link to ROLE", value: role(), takesInstance: true, build: withWord(fault.Cut)},
+		{name: "cut-to", help: "drops its packets to ROLE, one way", value: role(), takesInstance: true, build: withWord(fault.CutOneWay)},
 		{name: "unreachable", help: "partitions it from the admin host", build: onRole(fault.Blackhole)},
 		{name: "firewall", help: "closes that port to the other members", value: number("2380"), build: firewall},
 		{name: "close-port", help: "closes that port to the admin host", value: number("2379"), build: closeToAdmin},
@@ -152,6 +155,13 @@ func networkFaults() []faultKind {
 		linkFault("bandwidth", "limits the bytes per second of a link", size("64KiB"), bandwidth),
 		{name: "bridge", help: "only one voter reaches both halves", hits: hitsSite, build: alone(fault.Bridge)},
 		{name: "ring", help: "each voter reaches only its neighbors", hits: hitsSite, build: alone(fault.Ring)},
+	}
+}
+
+func connectionFaults() []faultKind {
+	return []faultKind{
+		{name: "reset", help: "resets those to that member", momentary: true, build: onRole(fault.Reset)},
+		{name: "silence", help: "drops their packets; new ones work", build: onRole(fault.Silence)},
 	}
 }
 
@@ -182,6 +192,7 @@ func operatorFaults() []faultKind {
 func diskFaults() []faultKind {
 	file := choice("FILE", "wal", "db")
 	quota := func(who fault.Role, v faultValue) fault.Fault { return fault.SmallQuota(who, int64(v.number)) }
+	rewind := func(_ fault.Role, v faultValue) fault.Fault { return fault.Rewind(v.number) }
 	return []faultKind{
 		{name: "disk-full", help: "fills the data disk", build: onRole(fault.DiskFull)},
 		{name: "slow-disk", help: "delays every fsync", value: duration("300ms"), build: withDuration(fault.SlowSync)},
@@ -194,6 +205,7 @@ func diskFaults() []faultKind {
 		{name: "copy-data", help: "gives it a copy of ROLE's data", value: role(), momentary: true, build: withWord(fault.Stale)},
 		{name: "revive-data", help: "puts back data that was set aside", momentary: true, build: onRole(fault.Revive)},
 		{name: "restore-image", help: "boots the host from its take-image", momentary: true, build: onRole(fault.RestoreImage)},
+		{name: "rewind", help: "a restore that goes back N revisions", value: number("1000"), hits: hitsSite, momentary: true, build: rewind},
 		{name: "foreign-etcd", help: "starts an unrelated etcd on the host", momentary: true, build: onRole(fault.Foreign)},
 		{name: "late-commits", help: "its database falls behind its WAL", momentary: true, build: onRole(fault.Unwritten)},
 		{name: "stray-file", help: "adds a new file to its data directory", momentary: true, build: onRole(fault.Leave)},

@@ -28,7 +28,7 @@ func FaultList() string {
 	}
 	b.WriteString("\n* needs root and FUSE\nA loopback lab is an embedded lab without network and disk faults.\n\n")
 	for _, term := range [][2]string{
-		{"TARGET", "a host's IP address, or one of " + roleNames() + ". The default is leader."},
+		{"TARGET", "a host's IP address, an instance of the workload such as instance-2, or one of " + roleNames() + ". The default is leader."},
 		{"STEP", "an ID that -plan -verbose prints in brackets; #N picks the Nth step with that ID. " +
 			"The fault starts just before it. Without a step, it starts before the procedure. " +
 			"In place of a step, a time such as 5s counts from the start of the procedure, and exit is its end."},

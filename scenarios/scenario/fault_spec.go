@@ -157,6 +157,8 @@ func (k faultKind) checkTarget(target fault.Role, v faultValue, step string, pro
 		return fmt.Errorf("%s does not act on one host, and takes no target", k.name)
 	case target.Check() != nil:
 		return fmt.Errorf("the target %s is neither an IP address nor a role; %s", target, wording.Suggest(string(target), asStrings(fault.Roles())))
+	case target.IsInstance() && !k.takesInstance:
+		return fmt.Errorf("%s acts on a member, and %s is an instance of the workload; use pause, isolate or another fault of a link", k.name, target)
 	case v.role() == target && net.ParseIP(v.word) != nil:
 		return fmt.Errorf("%s has no link to itself; name two different hosts", target)
 	case target == fault.Target && step == "":
@@ -179,6 +181,8 @@ func (k faultKind) parseMoment(step string, procedure Procedure) (moment.At, err
 	_, onOutput := moment.OutputPattern(step)
 	_, timed := moment.Delay(at)
 	switch {
+	case timed && procedure.Name == WorkloadVerb:
+		return at, nil
 	case len(names) == 0 && (step != "" || k.hits == hitsProcess):
 		return at, fmt.Errorf("%s has no steps, so it takes neither @STEP nor a fault that needs one", procedure.Name)
 	case isScript && k.needsProcedure():

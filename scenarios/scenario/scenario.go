@@ -28,6 +28,8 @@ type Scenario struct {
 	//
 	// "script LINE" runs a shell command in place of a procedure, in Dir on the lab's admin
 	// host. Its faults are bound to events of the cluster or to its output; see ParseFaults.
+	//
+	// "workload" runs no command: the faults are injected while the Workload runs.
 	Procedure   string
 	Strikes     []Strike
 	Ending      Ending
@@ -79,6 +81,10 @@ type Scenario struct {
 
 	Load     *workload.Profile // nil is DefaultLoad
 	Workload string            // the user's own client, as a shell command
+
+	WorkloadOptions WorkloadOptions
+	WorkloadFlags   string // what its command line needs for a workload that replaces its own, after a space
+	Advice          string // what a client has to do to pass
 
 	ShellChecks   bool          // some of its Inspections are shell commands
 	Packages      []string      // more etcd versions that the hosts can install

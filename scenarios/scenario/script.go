@@ -41,7 +41,7 @@ func ScriptAddresses(line string) []string {
 
 // UsesShell reports whether a scenario runs shell commands on the lab's admin host.
 func UsesShell(s Scenario) bool {
-	return s.ShellChecks || strings.HasPrefix(s.Procedure, ScriptVerb+" ") ||
+	return s.ShellChecks || s.Workload != "" || strings.HasPrefix(s.Procedure, ScriptVerb+" ") ||
 		slices.ContainsFunc(slices.Concat(s.Start.Before, s.Ending.Then), func(c string) bool { return strings.HasPrefix(c, ShellPrefix) })
 }
 

@@ -28,7 +28,10 @@ func (s Scenario) Check() error {
 	if s.Tier != "" && !slices.Contains(Tiers(), s.Tier) {
 		bad("there is no tier %q", s.Tier)
 	}
-	if err := CheckCommand(s.Procedure); err != nil {
+	if err := CheckCommand(s.Procedure); err != nil && s.Procedure != WorkloadVerb {
+		bad("%w", err)
+	}
+	if err := s.CheckWorkload(); err != nil {
 		bad("%w", err)
 	}
 	for _, c := range append(slices.Clone(s.Start.Before), s.Ending.Then...) {

@@ -7,3 +7,8 @@ import "embed"
 //
 //go:embed */*.yml
 var Files embed.FS
+
+// ClientFaults is the file of the suite that tests a user's own client.
+//
+//go:embed client-faults.yml
+var ClientFaults []byte

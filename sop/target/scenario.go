@@ -10,7 +10,7 @@ func scenarioTargets() []Target {
 		Summary: "runs scenario files, or built-in scenarios by tier (smoke, pr, nightly, soak), suite or name",
 		About:   "A scenario is a procedure under faults. Each runs in a lab of its own.",
 		Args:    []Arg{{"PATTERN", "a file, a directory, a tier, a suite, or a name with * in it; several with commas"}},
-		Flags: []Flag{
+		Flags: append([]Flag{
 			labKind("lab"),
 			seed(),
 			positive("count").about("how often to run each (1): with -seed, every run has that seed; without it, each has another"),
@@ -26,11 +26,12 @@ func scenarioTargets() []Target {
 			text("markdown").about("write a summary to this file as Markdown"),
 			boolean("strict").about("fail a scenario that has a warning or is skipped, unless it expects that"),
 			text("etcd").about("start with this etcd version, in place of the one that each scenario names"),
-		},
+		}, workloadFlags()...),
 		Examples: []string{
 			"etcdrill scenario:run smoke",
 			"etcdrill scenario:run etcd-scenarios/ -junit=results.xml",
 			"etcdrill scenario:run 'add-*' -seed=7 -inventory=pigsty.yml",
+			"etcdrill scenario:run client-faults -workload=./my-service",
 		},
 		See: "lab/scenarios.md", Alone: true,
 	}, {
@@ -111,4 +112,27 @@ func scenarioTargets() []Target {
 		},
 		Examples: []string{"etcdrill bench -only=AddMember -count=3", "etcdrill bench -lab=container # over SSH"},
 	}}
+}
+
+// workloadFlags run a user's own client in the scenarios, and say what its output means.
+func workloadFlags() []Flag {
+	flags := []Flag{
+		text("workload").about("run this command line, your own client, in each scenario; the suite client-faults needs it").
+			more("See [lab/services.md](../lab/services.md)"),
+	}
+	for _, f := range []Flag{
+		positive("instances").about("how many copies of it run (1, or 2 with -leader)"),
+		text("ready").about("pattern for the line with which an instance says that it is ready"),
+		boolean("restart").about("start an instance again when it exits; otherwise an exit fails"),
+		text("leader").about("pattern for the line that the leader repeats, or with -follower, prints once"),
+		text("follower").about("pattern for the line with which the leader steps down"),
+		duration("lease").about("time to live of the client's lease (10s)"),
+		text("key").about("a key that the client watches; the lab writes rising numbers to it"),
+		text("sees").about("pattern whose first group captures that number in the output"),
+		text("value").about("what to write to the key, with NUMBER in it (the number alone)"),
+		duration("within").about("how soon each instance must print a new value (20s)"),
+	} {
+		flags = append(flags, beside(f, "workload"))
+	}
+	return flags
 }

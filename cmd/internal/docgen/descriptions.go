@@ -26,7 +26,7 @@ func scenarioKeys() string {
 	table := "| key | meaning |\n|---|---|\n"
 	eachEntry(schema.Properties, func(key string, entry described) {
 		table += row(key, entry)
-		if key == "load" || key == "expect" {
+		if key == "load" || key == "expect" || key == "workload" {
 			eachEntry(entry.Properties, func(name string, entry described) { table += row(key+"."+name, entry) })
 		}
 	})

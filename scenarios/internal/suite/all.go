@@ -54,9 +54,12 @@ func ForContainers(all []scenario.Scenario) []scenario.Scenario {
 }
 
 // All returns all scenarios: those of the suites and the kill sweeps, and those of a
-// random walk from the seed if the pattern names them.
+// random walk from the seed or of ClientFaults if the pattern names them.
 func All(pattern string, seed int64) ([]scenario.Scenario, error) {
 	all := slices.Concat(Rows(), sweepScenarios())
+	if strings.Contains(pattern, ClientFaults) {
+		all = append(all, clientFaults()...)
+	}
 	for _, p := range strings.Split(pattern, ",") {
 		if s, ok := WalkScenarioNamed(p, seed); ok && !slices.ContainsFunc(all, func(row scenario.Scenario) bool { return row.Name == p }) {
 			all = append(all, s)
@@ -113,6 +116,15 @@ func readFiles() (all []scenario.Scenario) {
 			all = append(all, some...)
 		}
 	}
+	return all
+}
+
+// ClientFaults is the suite that tests a user's own client. It needs one, so it belongs to no tier.
+const ClientFaults = "client-faults"
+
+func clientFaults() []scenario.Scenario {
+	all, err := file.ReadBuiltIn(ClientFaults+".yml", suites.ClientFaults)
+	must(err)
 	return all
 }
 

@@ -34,12 +34,12 @@ func (a axis) outputRows(lines []OutputLine) []event {
 	return fold(rows, linesOfOneTry)
 }
 
-// outputLane shows each row until the next. The rows of one instant share a bar.
-func (a axis) outputLane(r Run) lane {
-	output := lane{Name: "Script output"}
-	rows := a.outputRows(r.Output)
+// linesLane shows each row until the next, or until the end of its process. The rows of one instant share a bar.
+func (a axis) linesLane(name string, lines []OutputLine, endOfProcess func(time.Time) time.Time) lane {
+	output := lane{Name: name}
+	rows := a.outputRows(lines)
 	for len(rows) > 0 {
-		span := Span{From: rows[0].at, To: r.endOfScript(rows[0].at)}
+		span := Span{From: rows[0].at, To: endOfProcess(rows[0].at)}
 		var texts []string
 		for ; len(rows) > 0 && rows[0].at.Equal(span.From); rows = rows[1:] {
 			texts = append(texts, rows[0].Text)

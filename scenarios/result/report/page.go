@@ -43,6 +43,7 @@ type page struct {
 	Errors   []clientError
 	Around   *surroundings
 	Printed  []event // the output of scripts
+	Reported []event // the output of the workload
 	axis     axis
 }
 
@@ -67,6 +68,7 @@ func (r Run) WriteHTML(w io.Writer) error {
 	}
 	p.Pause = a.longestPause(r, leaderships(states))
 	p.Printed = a.outputRows(r.Output)
+	p.Reported = fold(a.instanceEvents(r.Instances), 1)
 	p.Sentence = r.sentence(p.Pause)
 	if !r.Incident.IsZero() {
 		p.Around = a.around(r)
@@ -189,6 +191,7 @@ type surroundings struct {
 	At         string
 	Percent    float64
 	Ops, Lines []event
+	Workload   []event
 }
 
 func (a axis) around(r Run) *surroundings {
@@ -209,6 +212,8 @@ func (a axis) around(r Run) *surroundings {
 		}
 		s.Ops = fold(s.Ops, len(s.Ops))
 	}
+	printed := a.instanceEvents(r.Instances)
+	s.Workload = window(printed, slices.IndexFunc(printed, func(e event) bool { return !e.at.Before(r.Incident) }), 15)
 	var lines []event
 	for _, host := range slices.Sorted(maps.Keys(r.Logs)) {
 		for _, l := range r.Logs[host] {

@@ -42,7 +42,8 @@ type Run struct {
 	Incident time.Time
 	Recovery string // how the cluster came back, if a script began with a disaster
 
-	Workload string // output of the user's own client
+	Instances []Instance // of the user's own client
+	Workload  string     // the end of its output, which is all that earlier releases have saved
 
 	// Of a rehearsal:
 	NotRehearsed string // the work that its lab cannot do

@@ -44,6 +44,11 @@ func axisOf(r Run) axis {
 	for _, s := range r.Restarts {
 		include(s.From, s.To)
 	}
+	for _, in := range r.Instances {
+		for _, run := range in.Runs {
+			include(run.From, run.To)
+		}
+	}
 	if h := r.History; h != nil {
 		include(h.Base, h.Base.Add(h.End()))
 	}
@@ -148,7 +153,10 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 		}
 		restarts.Bars = append(restarts.Bars, a.bars(s.Span, class, s.Host, fmt.Sprintf("%s %s, without load: %s", s.Title, s.Host, s.State))...)
 	}
-	lanes := []lane{commands, tasks, a.outputLane(r), steps, restarts}
+	lanes := []lane{commands, tasks, a.linesLane("Script output", r.Output, r.endOfScript), steps, restarts}
+	for _, in := range r.Instances {
+		lanes = append(lanes, a.instanceLanes(in)...)
+	}
 
 	var faults []lane // overlapping faults get lanes of their own
 	for _, f := range r.Faults {

@@ -59,6 +59,9 @@ type SuiteSpec struct {
 	Strict bool
 	// Etcd, if not empty, replaces the etcd version at the start of each scenario.
 	Etcd string
+	// Workload, if not empty, is a command line that replaces the workload of each scenario.
+	Workload        string
+	WorkloadOptions scenario.WorkloadOptions
 	// ShowCoverage prints the coverage table even for three runs or fewer.
 	ShowCoverage bool
 	// Prefix precedes the target name in the commands that the report suggests.
@@ -89,6 +92,9 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	picked, ignored, err := SelectScenarios(ctx, spec)
 	if err != nil {
 		return SuiteResult{}, err
+	}
+	if slices.ContainsFunc(picked, lacksWorkload) {
+		return SuiteResult{}, scenario.UsageError(errNoWorkload)
 	}
 	if anyLab && len(picked) > 0 && !slices.ContainsFunc(picked, func(s scenario.Scenario) bool { return s.Start.Postgres == nil }) {
 		spec.Lab, spec.Loopback = rig.ContainerLab, false

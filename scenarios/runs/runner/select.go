@@ -80,7 +80,7 @@ func SelectScenarios(ctx context.Context, spec SuiteSpec) (picked []scenario.Sce
 		}
 		picked = append(picked, sc)
 	}
-	return picked, ignored, spec.setVersion(picked)
+	return picked, ignored, cmp.Or(spec.setVersion(picked), spec.setWorkload(picked))
 }
 
 // readFiles reads the scenarios of files and directories. After a path, #PATTERN picks some of them.
@@ -223,6 +223,9 @@ func unknownPattern(all []scenario.Scenario, pattern string) error {
 	}
 	for _, s := range all {
 		suites, names = append(suites, s.Suites...), append(names, s.Name)
+	}
+	if slices.Contains(suites, "learner") { // the built-in scenarios were searched
+		suites = append(suites, suite.ClientFaults)
 	}
 	suites = slices.Compact(slices.Sorted(slices.Values(suites)))
 	if near, ok := textfmt.Nearest(pattern, slices.Concat(tiers, suites, names)); ok {

@@ -131,7 +131,7 @@ func Failure(r execute.Result, prefix string) string {
 func (res *SuiteResult) Text(spec SuiteSpec) string {
 	var b strings.Builder
 	// Users' own scenarios are read one by one, and are not meant to cover every step.
-	files := !slices.ContainsFunc(res.Results, func(r execute.Result) bool { return r.Scenario.File == "" })
+	files := !slices.ContainsFunc(res.Results, func(r execute.Result) bool { return r.Scenario.File == "" && r.Scenario.Advice == "" })
 	few := len(res.Results) <= 3 || files
 	if !few || spec.ShowCoverage {
 		b.WriteString("\n" + res.Coverage.Text())
@@ -140,7 +140,7 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 		b.WriteString(res.neverEvaluated())
 	}
 	for _, r := range res.Results {
-		if few && r.Verdict == result.Pass {
+		if few && r.Verdict == result.Pass && !isClientFault(r.Scenario) {
 			b.WriteString(successText(r))
 		}
 	}
@@ -166,6 +166,7 @@ func (res *SuiteResult) Text(spec SuiteSpec) string {
 	if res.Index != "" {
 		fmt.Fprintf(&b, "\nreports: %s\n", res.Index)
 	}
+	b.WriteString(SituationTable(res.Results))
 	fmt.Fprintf(&b, "\n%s: %s\n", res.Verdict, res.counts())
 	return b.String()
 }
@@ -220,6 +221,9 @@ func (res *SuiteResult) reproduced(count int) string {
 	var names []string
 	times, ended := map[string]int{}, map[ending]int{}
 	for _, r := range res.Results {
+		if r.Scenario.Advice != "" { // SituationTable counts its runs
+			continue
+		}
 		name := r.Scenario.Name
 		if times[name]++; times[name] == 1 {
 			names = append(names, name)

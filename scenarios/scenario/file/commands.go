@@ -2,6 +2,7 @@ package file
 
 import (
 	"cmp"
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -33,6 +34,8 @@ func (f *reader) commands(root *yaml.Node) {
 		f.run(run)
 	case script != nil:
 		f.script(script)
+	case f.at["workload"] != nil:
+		sc.Procedure = scenario.WorkloadVerb
 	default:
 		f.fail(root, `run is missing: name the command to test, such as "run: restart", or your own with "script: ./restart.sh"`)
 	}
@@ -92,11 +95,14 @@ func (f *reader) after(n *yaml.Node) string {
 	if line, isElsewhere := strings.CutPrefix(n.Value, rig.ElsewherePrefix); isElsewhere {
 		rest.Value = line
 		prefix = rig.ElsewherePrefix
-		if scenario.RunsScript(f.sc) {
+		if f.at["run"] == nil {
 			f.fail(n, "ELSEWHERE works only after an etcdrill command under run, not after a script")
 		}
 	}
 	if strings.TrimSpace(rest.Value) == scenario.SameAgain {
+		if f.sc.Procedure == scenario.WorkloadVerb {
+			f.fail(n, "AGAIN repeats the command under run or script, and this scenario has only a workload")
+		}
 		return prefix + scenario.SameAgain
 	}
 	return prefix + f.commandOrShell(&rest)
@@ -130,12 +136,10 @@ func (f *reader) script(n *yaml.Node) {
 	}
 	f.sc.Procedure = scenario.ScriptVerb + " " + line
 	f.prepare(n, append([]string{scenario.ScriptVerb}, scenario.ScriptAddresses(line)...))
-	if program := rig.ScriptWord.FindString(line); strings.HasPrefix(program, "./") || strings.HasPrefix(program, "../") {
-		if info, err := os.Stat(f.resolve(program)); err != nil {
-			f.fail(n, "%s does not exist; paths are relative to the scenario file", f.resolve(program))
-		} else if info.Mode()&0o111 == 0 {
-			f.fail(n, "%s is not executable; run chmod +x %[1]s", f.resolve(program))
-		}
+	if err := scenario.CheckProgram(f.dir, line); errors.Is(err, scenario.ErrNoProgram) {
+		f.fail(n, "%v; paths are relative to the scenario file", err)
+	} else if err != nil {
+		f.fail(n, "%v", err)
 	}
 	if f.expectsRefusal() {
 		f.fail(cmp.Or(f.at["refusal"], f.at["outcome"]), "a script has no safeguards; use exit-status and output")

@@ -18,7 +18,7 @@ func (f *reader) faults(checkHosts bool) {
 				f.fail(n, "what is under before happens before the command; remove the @, or move this to faults")
 			}
 			for _, r := range k.Fault.Roles() {
-				if checkHosts && !slices.Contains(fault.Roles(), r) {
+				if checkHosts && !slices.Contains(fault.Roles(), r) && !r.IsInstance() {
 					f.inLab(n, string(r))
 				}
 			}

@@ -20,5 +20,6 @@ func TestScenarioFileKeysAreInSchema(t *testing.T) {
 	f := &reader{}
 	keys, expect := slices.Sorted(maps.Keys(f.keys())), slices.Sorted(maps.Keys(f.expectKeys()))
 	require.Equal(t, keys, slices.Sorted(maps.Keys(s.Properties)))
+	require.Equal(t, slices.Sorted(maps.Keys(f.workloadKeys())), slices.Sorted(maps.Keys(s.Properties["workload"].Properties)))
 	require.Equal(t, expect, slices.Sorted(maps.Keys(s.Properties["expect"].Properties)))
 }

@@ -45,7 +45,8 @@ func (f *reader) keys() yamlKeys {
 		"cluster":        f.cluster,
 		"with":           nil,
 		"load":           f.load,
-		"workload":       func(n *yaml.Node) { f.sc.Workload, f.sc.ShellChecks = f.text(n), true },
+		"workload":       f.workload,
+		"advice":         func(n *yaml.Node) { f.sc.Advice = f.text(n) },
 		"inventory":      nil,
 		"from":           nil,
 		"layout":         nil,
@@ -191,7 +192,7 @@ func (f *reader) tier(n *yaml.Node) {
 // isScenario reports whether a document has one of the keys that mark a scenario.
 func isScenario(root *yaml.Node) bool {
 	for i := 0; root.Kind == yaml.MappingNode && i < len(root.Content); i += 2 {
-		if slices.Contains([]string{"name", "description", "run", "script", "faults", "expect", "checks", "before", "inventory", "from", "hosts"}, root.Content[i].Value) {
+		if slices.Contains([]string{"name", "description", "run", "script", "workload", "faults", "expect", "checks", "before", "inventory", "from", "hosts"}, root.Content[i].Value) {
 			return true
 		}
 	}
@@ -220,6 +221,7 @@ func (f *reader) read(ctx context.Context, root *yaml.Node, inventories *scenari
 	}
 	f.ending()
 	f.diagnosis()
+	f.checkWorkload(root)
 	f.violations()
 	if len(f.errs) > 0 {
 		return

@@ -67,11 +67,13 @@ func write(sc scenario.Scenario) (Document, error) {
 	var d Document
 	d.add("name", word(sc.Name))
 	d.add("description", paragraph(w.sc.Description))
+	d.add("advice", word(sc.Advice))
 	if sc.Tier != scenario.Soak {
 		d.add("tier", word(string(sc.Tier)))
 	}
 	d.add("suites", words(sc.Suites))
 	w.start(&d)
+	d.add("workload", w.workload())
 	w.commands(&d)
 	d.add("expect", w.expect())
 	return d, errors.Join(w.errs...)
@@ -137,7 +139,7 @@ func (w *writer) commands(d *Document) {
 	d.add("before", list(before))
 	if script, isScript := strings.CutPrefix(w.sc.Procedure, scenario.ScriptVerb+" "); isScript {
 		d.add("script", word(script))
-	} else {
+	} else if w.sc.Procedure != scenario.WorkloadVerb {
 		d.add("run", commandNode(w.sc.Procedure))
 	}
 	d.add("leader-timeout", period(w.sc.Patience))

@@ -1,0 +1,157 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/judge"
+	"github.com/etcdrill/etcdrill/scenarios/judge/rules"
+	"github.com/etcdrill/etcdrill/scenarios/rig"
+)
+
+// A run with a workload lasts until its checks have their evidence, or until one of them has failed.
+
+// missingEvidence says what each check still waits for.
+type missingEvidence map[string]error
+
+// await polls until nothing is missing, or until a check has failed. If the time is up first, it leaves the
+// checks that lack their evidence undecided. It reports whether the run should go on.
+func (w *userWorkload) await(ctx context.Context, limit time.Duration, missing func(rules.WorkloadRecord) missingEvidence) bool {
+	waiting, stop := w.ex.Meter.WithTimeout(ctx, limit)
+	defer stop()
+	for {
+		isLate := waiting.Err() != nil
+		now := w.record()
+		for _, failure := range now.Failures(w.ex.Scope.Workload) {
+			if judge.IsViolation(failure) {
+				return false
+			}
+		}
+		lacking := missing(now.WorkloadRecord)
+		if len(lacking) == 0 {
+			return true
+		}
+		if isLate {
+			for name, why := range lacking {
+				w.doubts[name] = fmt.Errorf("after %v, %w", limit, why)
+			}
+			return false
+		}
+		_ = rig.Pause(waiting, 100*time.Millisecond) // the next round notices the end
+	}
+}
+
+// observe lets the instances run for a time.
+func (w *userWorkload) observe(ctx context.Context, d time.Duration) bool {
+	until := time.Now().Add(d)
+	return w.await(ctx, d+time.Minute, func(r rules.WorkloadRecord) missingEvidence {
+		if r.End.Before(until) {
+			return missingEvidence{judge.WorkloadCheck: errInterrupted}
+		}
+		return nil
+	})
+}
+
+// awaitReady waits until each instance has printed what the patterns expect. Without that, the checks would
+// pass or fail because of a wrong pattern.
+func (w *userWorkload) awaitReady(ctx context.Context) error {
+	o, began := w.options, time.Now()
+	isReady := w.await(ctx, o.Lease+o.Within, func(r rules.WorkloadRecord) missingEvidence {
+		notReady := func(format string, args ...any) missingEvidence {
+			return missingEvidence{judge.WorkloadCheck: fmt.Errorf(format, args...)}
+		}
+		for i, in := range r.Instances {
+			switch {
+			case o.Ready != "" && !in.Has(rules.BecameReady):
+				return notReady("%s has printed no line that matches ready; its last line: %s", in.Name, w.instances[i].lastLine())
+			case o.Key != "" && !in.Has(rules.SawValue):
+				return notReady("%s has printed no line in which sees captures the value of %s; its last line: %s", in.Name, o.Key, w.instances[i].lastLine())
+			}
+		}
+		switch {
+		case o.Leader == "":
+		case !r.HasLeaderSince(began):
+			return notReady("no instance has printed a line that matches leader; the last line of the first: %s", w.instances[0].lastLine())
+		case !r.StepsDown && !r.RepeatsLeaderLine():
+			return notReady("the leader has not repeated its line; if it prints that only once, set follower too")
+		}
+		return nil
+	})
+	if !isReady {
+		return errNotReady
+	}
+	w.ready = time.Now()
+	return nil
+}
+
+// errNotReady ends the test. The check workload says why.
+var errNotReady = fmt.Errorf("%w: the test has not begun, because the workload was not ready", check.ErrUnknown)
+
+// outlastFaults is the test of a scenario without a command. It keeps a fault without a duration for longer
+// than the lease, and until the instances have either coped with it or failed.
+func (w *userWorkload) outlastFaults(ctx context.Context) {
+	const leaseExpiry = 2 * time.Second // etcd is late by up to an election timeout, and a client by a second
+	hasRunTimers := w.await(ctx, w.injector.timedLength()+time.Minute, func(rules.WorkloadRecord) missingEvidence {
+		if w.injector.hasTimers() {
+			return missingEvidence{judge.WorkloadCheck: errors.New("the faults have not ended")}
+		}
+		return nil
+	})
+	injected := time.Now()
+	hasOnlyEndedFaults := len(w.injector.strikes) > 0 && !w.injector.hasLastingFault()
+	if !hasRunTimers || hasOnlyEndedFaults || !w.observe(ctx, w.options.Lease+leaseExpiry) {
+		return
+	}
+	hasWaitedForLeader := false
+	hasCoped := w.await(ctx, 2*w.options.Within, func(r rules.WorkloadRecord) missingEvidence {
+		missing := missingEvidence{}
+		if behind := r.Behind(injected); len(behind) > 0 && r.IsWrittenSince(injected) {
+			missing[judge.SeesLatestCheck] = w.noNewValue(behind)
+		}
+		if w.options.Leader != "" && needsSuccessor(r) && !r.HasLeaderSince(injected) {
+			hasWaitedForLeader = true
+			missing[judge.LeaderReturnsCheck] = fmt.Errorf("no other instance has taken over; if the lease is longer than %v, set lease", w.options.Lease)
+		}
+		return missing
+	})
+	if hasCoped && hasWaitedForLeader {
+		w.observe(ctx, leaseExpiry) // for a former leader that goes on
+	}
+}
+
+// needsSuccessor reports whether a fault keeps some instances from etcd, but not all.
+func needsSuccessor(r rules.WorkloadRecord) bool {
+	isImpaired := func(in rules.InstanceRecord) bool { return in.IsImpairedAt(r.End) }
+	others := slices.DeleteFunc(slices.Clone(r.Instances), isImpaired)
+	return len(others) > 0 && len(others) < len(r.Instances)
+}
+
+func (w *userWorkload) noNewValue(behind []string) error {
+	return fmt.Errorf("%s has printed no new value, and the lab could not write %s steadily", strings.Join(behind, ", "), w.options.Key)
+}
+
+// awaitRecovery waits until the instances work again, once the cluster does.
+func (w *userWorkload) awaitRecovery(ctx context.Context) {
+	if w == nil || w.ready.IsZero() {
+		return
+	}
+	w.recovered = time.Now()
+	if !w.observe(ctx, rules.WakeUpTime+time.Second) {
+		return
+	}
+	w.await(ctx, w.options.Lease+2*w.options.Within, func(r rules.WorkloadRecord) missingEvidence {
+		missing := missingEvidence{}
+		if behind := r.Behind(r.Recovered); w.key != nil && len(behind) > 0 {
+			missing[judge.SeesLatestCheck] = w.noNewValue(behind)
+		}
+		if w.options.Leader != "" && !r.HasLeaderSince(r.Recovered) {
+			missing[judge.LeaderReturnsCheck] = errors.New("no instance acts as the leader, but the lab was starved of CPU")
+		}
+		return missing
+	})
+}
