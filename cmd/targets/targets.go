@@ -885,8 +885,19 @@ func (Scenario) Run(
 	markdown *string, // write a summary to this file as Markdown
 	strict *bool, // fail a scenario that has a warning or is skipped, unless it expects that
 	etcd *string, // start with this etcd version, in place of the one that each scenario names
+	workload *string, // run this command line, your own client, in each scenario; the suite client-faults needs it
+	instances *int, // how many copies of it run (1, or 2 with -leader)
+	ready *string, // pattern for the line with which an instance says that it is ready
+	restart *bool, // start an instance again when it exits; otherwise an exit fails
+	leader *string, // pattern for the line that the leader repeats, or with -follower, prints once
+	follower *string, // pattern for the line with which the leader steps down
+	lease *time.Duration, // time to live of the client's lease (10s)
+	key *string, // a key that the client watches; the lab writes rising numbers to it
+	sees *string, // pattern whose first group captures that number in the output
+	value *string, // what to write to the key, with NUMBER in it (the number alone)
+	within *time.Duration, // how soon each instance must print a new value (20s)
 ) error {
-	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict, etcd)
+	return cli.MageImported(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict, etcd, workload, instances, ready, restart, leader, follower, lease, key, sees, value, within)
 }
 
 // Explore searches for the faults under which a scenario's command or script harms the cluster.

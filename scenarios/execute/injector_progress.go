@@ -2,7 +2,6 @@ package execute
 
 import (
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
@@ -18,15 +17,6 @@ func (k *Injector) wounds() (all []fault.Wound) {
 		}
 	}
 	return all
-}
-
-// timedLength returns when the last fault that is bound to a time starts or ends.
-func (k *Injector) timedLength() (length time.Duration) {
-	for _, p := range k.strikes {
-		start, _ := moment.Delay(p.At)
-		length = max(length, start+p.For)
-	}
-	return length
 }
 
 // hasTimers reports whether a fault still waits for its time, or for the end of its duration.

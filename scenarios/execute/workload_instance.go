@@ -30,6 +30,7 @@ type instance struct {
 	patterns      []linePattern
 	onExit        scenario.ExitPolicy
 	key           *keyWriter
+	hasConnected  bool // only awaitReady finds that out
 
 	output *os.File // the pipe from the present process
 	log    *os.File // all its output, in the run's directory

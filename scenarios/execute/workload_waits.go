@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/judge"
 	"github.com/etcdrill/etcdrill/scenarios/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 )
 
 // A run with a workload lasts until its checks have their evidence, or until one of them has failed.
+
+const workloadPoll = 100 * time.Millisecond
 
 // missingEvidence says what each check still waits for.
 type missingEvidence map[string]error
@@ -42,7 +45,7 @@ func (w *userWorkload) await(ctx context.Context, limit time.Duration, missing f
 			}
 			return false
 		}
-		_ = rig.Pause(waiting, 100*time.Millisecond) // the next round notices the end
+		_ = rig.Pause(waiting, workloadPoll) // the next round notices the end
 	}
 }
 
@@ -58,15 +61,19 @@ func (w *userWorkload) observe(ctx context.Context, d time.Duration) bool {
 }
 
 // awaitReady waits until each instance has printed what the patterns expect. Without that, the checks would
-// pass or fail because of a wrong pattern.
+// pass or fail because of a wrong pattern. A service without patterns has to connect to a member.
 func (w *userWorkload) awaitReady(ctx context.Context) error {
 	o, began := w.options, time.Now()
+	hasPatterns := len(w.instances[0].patterns) > 0
+	mustConnect := !hasPatterns && o.OnExit != "" && w.ex.Rig.Lab != nil
 	isReady := w.await(ctx, o.Lease+o.Within, func(r rules.WorkloadRecord) missingEvidence {
 		notReady := func(format string, args ...any) missingEvidence {
 			return missingEvidence{judge.WorkloadCheck: fmt.Errorf(format, args...)}
 		}
 		for i, in := range r.Instances {
 			switch {
+			case mustConnect && !w.hasConnected(ctx, w.instances[i]):
+				return notReady("%s has not connected to a member of ETCDCTL_ENDPOINTS; its last line: %s", in.Name, w.instances[i].lastLine())
 			case o.Ready != "" && !in.Has(rules.BecameReady):
 				return notReady("%s has printed no line that matches ready; its last line: %s", in.Name, w.instances[i].lastLine())
 			case o.Key != "" && !in.Has(rules.SawValue):
@@ -89,6 +96,14 @@ func (w *userWorkload) awaitReady(ctx context.Context) error {
 	return nil
 }
 
+// hasConnected reports whether an instance has been seen with a connection to a member.
+func (w *userWorkload) hasConnected(ctx context.Context, in *instance) bool {
+	open, _ := w.ex.Rig.Lab.Connections(ctx, in.name) // the caller asks again
+	isToMember := func(c embedded.Connection) bool { return slices.Contains(w.ex.Members, c.Remote.Addr().String()) }
+	in.hasConnected = in.hasConnected || slices.ContainsFunc(open, isToMember)
+	return in.hasConnected
+}
+
 // errNotReady ends the test. The check workload says why.
 var errNotReady = fmt.Errorf("%w: the test has not begun, because the workload was not ready", check.ErrUnknown)
 
@@ -96,15 +111,14 @@ var errNotReady = fmt.Errorf("%w: the test has not begun, because the workload w
 // than the lease, and until the instances have either coped with it or failed.
 func (w *userWorkload) outlastFaults(ctx context.Context) {
 	const leaseExpiry = 2 * time.Second // etcd is late by up to an election timeout, and a client by a second
-	hasRunTimers := w.await(ctx, w.injector.timedLength()+time.Minute, func(rules.WorkloadRecord) missingEvidence {
-		if w.injector.hasTimers() {
-			return missingEvidence{judge.WorkloadCheck: errors.New("the faults have not ended")}
+	for w.injector.hasTimers() {
+		if rig.Pause(ctx, workloadPoll) != nil {
+			return
 		}
-		return nil
-	})
+	}
 	injected := time.Now()
 	hasOnlyEndedFaults := len(w.injector.strikes) > 0 && !w.injector.hasLastingFault()
-	if !hasRunTimers || hasOnlyEndedFaults || !w.observe(ctx, w.options.Lease+leaseExpiry) {
+	if hasOnlyEndedFaults || !w.observe(ctx, w.options.Lease+leaseExpiry) {
 		return
 	}
 	hasWaitedForLeader := false

@@ -88,6 +88,12 @@ func newReader(t *testing.T, page string) *reader {
 		require.NoError(t, err)
 		r.prepare("export ETCDRILL_ETCD='" + strings.Join(slices.Sorted(maps.Values(built)), ":") + "'")
 	}
+	for name, source := range setting.programs {
+		build := exec.CommandContext(t.Context(), "go", "build", "-o", filepath.Join(r.home, name), source)
+		build.Dir = repository.Root(t)
+		out, err := build.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
 	if setting.start == "" {
 		setting.start = withCluster("")
 	}

@@ -11,6 +11,8 @@ import (
 type pageSetting struct {
 	start string   // a script that creates the lab; by default, one with a healthy cluster of three
 	etcds []string // other releases of etcd that it needs
+	// programs are built from these packages of the repository, by their name in the reader's directory.
+	programs map[string]string
 	// network is set for a page that uses the container lab. It is the part of the page's addresses that
 	// stands for $NETWORK.
 	network string
@@ -196,6 +198,11 @@ var manualSettings = map[string]pageSetting{
 		start:   `cp "$SOURCE/scenarios/runbooks/restart.sh" .`,
 		lines:   map[string]lineSetting{"scenario:run restart.yml": {status: 1, prints: "why: quorum-kept"}},
 		varying: "why:",
+	},
+	"docs/lab/services.md": {
+		start:    noLab,
+		programs: map[string]string{"my-service": "./cmd/etcdtest/exampleservice"},
+		lines:    map[string]lineSetting{"-bug=": {status: 1, prints: "why: one-leader: split brain"}},
 	},
 	"docs/lab/scenarios.md": {
 		start: ownInventory,

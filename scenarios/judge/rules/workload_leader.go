@@ -112,7 +112,7 @@ func (r WorkloadRecord) TwoLeaders() (first *WorkloadFailure) {
 			for _, overlap := range overlaps(terms[i], terms[j]) {
 				first = earlierFailure(first, &WorkloadFailure{
 					At: overlap.From, IsExcused: r.runningTime(overlap) <= handOver,
-					Text: fmt.Sprintf("split brain: %s acted as the leader, and %s did too, for another %s",
+					Text: fmt.Sprintf("split brain: %s acted as the leader, and %s went on as the leader for at least %s",
 						later.Name, earlier.Name, inSeconds(overlap.Length())),
 				})
 			}

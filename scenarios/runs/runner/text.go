@@ -99,7 +99,7 @@ func Failure(r execute.Result, prefix string) string {
 			fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
 		}
 	}
-	if at := r.Summary.ViolatedAt; !at.IsZero() && scenario.RunsScript(r.Scenario) {
+	if at := r.Summary.ViolatedAt; !at.IsZero() && (scenario.RunsScript(r.Scenario) || r.Scenario.Workload != "") {
 		fmt.Fprintf(&b, "  when: at %.1f s of the report's timeline\n", at.Sub(r.Summary.Began).Seconds())
 	}
 	b.WriteString(fallbackText(r))
