@@ -110,7 +110,6 @@ var errNotReady = fmt.Errorf("%w: the test has not begun, because the workload w
 // outlastFaults is the test of a scenario without a command. It keeps a fault without a duration for longer
 // than the lease, and until the instances have either coped with it or failed.
 func (w *userWorkload) outlastFaults(ctx context.Context) {
-	const leaseExpiry = 2 * time.Second // etcd is late by up to an election timeout, and a client by a second
 	for w.injector.hasTimers() {
 		if rig.Pause(ctx, workloadPoll) != nil {
 			return
@@ -118,7 +117,7 @@ func (w *userWorkload) outlastFaults(ctx context.Context) {
 	}
 	injected := time.Now()
 	hasOnlyEndedFaults := len(w.injector.strikes) > 0 && !w.injector.hasLastingFault()
-	if hasOnlyEndedFaults || !w.observe(ctx, w.options.Lease+leaseExpiry) {
+	if hasOnlyEndedFaults || !w.observe(ctx, w.options.Lease+rules.LeaseDelay) {
 		return
 	}
 	hasWaitedForLeader := false
@@ -134,7 +133,7 @@ func (w *userWorkload) outlastFaults(ctx context.Context) {
 		return missing
 	})
 	if hasCoped && hasWaitedForLeader {
-		w.observe(ctx, leaseExpiry) // for a former leader that goes on
+		w.observe(ctx, rules.LeaseDelay) // for a former leader that goes on
 	}
 }
 
@@ -155,7 +154,11 @@ func (w *userWorkload) awaitRecovery(ctx context.Context) {
 		return
 	}
 	w.recovered = time.Now()
-	if !w.observe(ctx, rules.WakeUpTime+time.Second) {
+	observed := rules.LeaseDelay
+	if isService := w.options.OnExit != ""; w.options.Leader != "" || (isService && w.key == nil) {
+		observed += w.options.Lease // a client that has lost etcd for good may notice only then
+	}
+	if !w.observe(ctx, observed) {
 		return
 	}
 	w.await(ctx, w.options.Lease+2*w.options.Within, func(r rules.WorkloadRecord) missingEvidence {
@@ -163,7 +166,7 @@ func (w *userWorkload) awaitRecovery(ctx context.Context) {
 		if behind := r.Behind(r.Recovered); w.key != nil && len(behind) > 0 {
 			missing[judge.SeesLatestCheck] = w.noNewValue(behind)
 		}
-		if w.options.Leader != "" && !r.HasLeaderSince(r.Recovered) {
+		if w.options.Leader != "" && !r.LeadsAfterRecovery() {
 			missing[judge.LeaderReturnsCheck] = errors.New("no instance acts as the leader, but the lab was starved of CPU")
 		}
 		return missing

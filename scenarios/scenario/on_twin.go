@@ -133,5 +133,5 @@ func (s Scenario) whyNotOnTwin(g *inventory.Group) string {
 var (
 	faultsOnDefaultPorts = []string{"firewall", "peer URL", "foreign cluster", "mistake", "edited inventory"}
 	faultsOnDefaultDir   = []string{"corruption", "truncate WAL", "truncate backend", "flip WAL", "flip backend", "image", "old image", "stale data", "former data",
-		"foreign cluster", "lost data", "newer file", "mistake"}
+		"foreign cluster", "lost data", "newer file", "mistake", "rewind"}
 )

@@ -60,6 +60,9 @@ func (s Scenario) Source() string {
 	if s.Sweep != nil {
 		fmt.Fprintf(&b, " Sweep: &Sweep{Points: %d, Elsewhere: %t, Unseat: %t},", s.Sweep.Points, s.Sweep.Elsewhere, s.Sweep.Unseat)
 	}
+	if s.Workload != "" {
+		fmt.Fprintf(&b, " Workload: %q, WorkloadOptions: %s,", s.Workload, strings.TrimPrefix(fmt.Sprintf("%#v", s.WorkloadOptions), "scenario."))
+	}
 	if s.Dir != "" {
 		fmt.Fprintf(&b, " Dir: %q,", s.Dir)
 	}

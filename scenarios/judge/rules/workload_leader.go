@@ -12,9 +12,11 @@ const (
 	// handOver is for how long two terms may seem to overlap. A leader prints that it has resigned only
 	// after etcd has told its successor, and the lab reads the lines of each instance separately.
 	handOver = 250 * time.Millisecond
-	// WakeUpTime is how long a leader has after a pause to say that it has stepped down. etcd's client
+	// wakeUpTime is how long a leader has after a pause to say that it has stepped down. etcd's client
 	// checks its lease once a second.
-	WakeUpTime = 2 * time.Second
+	wakeUpTime = 2 * time.Second
+	// LeaseDelay is how late the end of a lease may show. etcd and its client each check about once a second.
+	LeaseDelay = 2 * time.Second
 )
 
 // Terms returns the periods in which an instance has acted as the leader.
@@ -29,7 +31,7 @@ func (r WorkloadRecord) Terms(in InstanceRecord) []result.Window {
 func (r WorkloadRecord) announcedTerms(in InstanceRecord) (terms []result.Window) {
 	var asleep []result.Window
 	for _, pause := range in.Pauses {
-		awake := pause.To.Add(WakeUpTime)
+		awake := pause.To.Add(wakeUpTime)
 		acts := in.acts()
 		if i := slices.IndexFunc(acts, pause.To.Before); i >= 0 {
 			awake = result.Earlier(awake, acts[i])
@@ -91,7 +93,7 @@ func (in InstanceRecord) acts() (times []time.Time) {
 	}
 	for _, pause := range in.Pauses {
 		times = slices.DeleteFunc(times, func(t time.Time) bool { return contains(pause, t) })
-		if i := slices.IndexFunc(times, pause.To.Before); i >= 0 && times[i].Sub(pause.To) < WakeUpTime {
+		if i := slices.IndexFunc(times, pause.To.Before); i >= 0 && times[i].Sub(pause.To) < wakeUpTime {
 			times = slices.Delete(times, i, i+1)
 		}
 	}
@@ -151,10 +153,17 @@ func (r WorkloadRecord) HasLeaderSince(t time.Time) bool {
 	})
 }
 
+// LeadsAfterRecovery reports whether an instance has acted as the leader a whole lease after the faults. Until
+// then, one that has lost etcd for good may still think that it leads.
+func (r WorkloadRecord) LeadsAfterRecovery() bool {
+	renewed := r.Recovered.Add(r.Lease + LeaseDelay)
+	return !r.End.Before(renewed) && r.HasLeaderSince(renewed)
+}
+
 // NoLeader finds that the instances have stayed without a leader after the faults. A lease that nobody
 // renews any more has to expire first.
 func (r WorkloadRecord) NoLeader() *WorkloadFailure {
-	if r.Recovered.IsZero() || r.HasLeaderSince(r.Recovered) {
+	if r.Recovered.IsZero() || r.LeadsAfterRecovery() {
 		return nil
 	}
 	leaderless := result.Window{From: r.Recovered, To: r.End}
@@ -164,7 +173,7 @@ func (r WorkloadRecord) NoLeader() *WorkloadFailure {
 			lastAct = result.Later(lastAct, term.To)
 		}
 	}
-	if r.runningTime(leaderless) <= r.Lease+r.Within {
+	if r.runningTime(leaderless) <= r.Lease+LeaseDelay+r.Within {
 		return nil
 	}
 	text := fmt.Sprintf("no instance acts as the leader %s after the cluster has recovered", inSeconds(leaderless.Length()))

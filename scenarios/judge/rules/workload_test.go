@@ -90,7 +90,7 @@ func TestNoLeader(t *testing.T) {
 	for _, c := range []struct {
 		lastLine, recovered float64
 		fails               bool
-	}{{60, 20, false}, {10, 20, true}, {10, 50, false}} {
+	}{{60, 20, false}, {10, 20, true}, {24, 20, true}, {10, 50, false}} {
 		r := minuteOf(InstanceRecord{Events: leading([2]float64{0, c.lastLine})}, InstanceRecord{})
 		r.Recovered = second(c.recovered)
 		require.Equal(t, c.fails, r.NoLeader() != nil, c)

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,5 +87,7 @@ func ScenarioOf(ctx context.Context, spec SuiteSpec, d file.Document, dir string
 	}
 	sc, err := file.Read(ctx, path, spec.inventoriesOf())
 	sc.Mutant = spec.Mutant
-	return sc, err
+	read := []scenario.Scenario{sc}
+	err = cmp.Or(err, spec.setWorkload(read))
+	return read[0], err
 }
