@@ -46,6 +46,7 @@ func Start(t testing.TB, options ...Option) *scenarios.Cluster {
 	if err != nil {
 		t.Fatalf("etcdtest: start a cluster: %v", err)
 	}
+	c.Notices = os.Stderr // the test's log is lost if go test times out
 	t.Cleanup(func() {
 		if err := c.Close(context.WithoutCancel(t.Context())); err != nil {
 			t.Errorf("etcdtest: remove the cluster: %v", err)
@@ -96,6 +97,9 @@ func configure(t testing.TB, start scenarios.Start, options []Option) settings {
 	if startedAsEtcdrill() { // a lab's process is running the tests, and must not start more labs
 		fmt.Fprintln(os.Stderr, "Error: cli.Register was called too late: call it from an init function")
 		os.Exit(output.ExitUsage)
+	}
+	if os.Getenv(envInstance) != "" {
+		t.Fatal("etcdtest: an instance of RunClientFaults runs its test up to that call, so the test must start no lab before it")
 	}
 	s, err := defaults(t.ArtifactDir())
 	s.Start = start

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/rig"
+	"github.com/etcdrill/etcdrill/scenarios/scenario"
 )
 
 // runShell runs a command line with bash on the lab's admin host, in a directory of this
@@ -71,14 +73,8 @@ func (ex *Executor) AttendShell(ctx context.Context, out string, spec rig.ShellS
 		return o, err
 	}
 	defer spec.Stderr.Close()
-	if spec.Dir != "" {
-		if spec.Dir, err = filepath.Abs(spec.Dir); err != nil {
-			return o, err
-		}
-	}
-	spec.Env, spec.Members = map[string]string{}, ex.Members
-	if maps.Copy(spec.Env, ex.Env); ex.userPath != "" {
-		spec.Env["PATH"] = ex.userPath
+	if spec, err = ex.completeShell(spec); err != nil {
+		return o, err
 	}
 	o.Began = time.Now()
 	p, err := ex.Rig.StartShell(ctx, spec)
@@ -107,6 +103,18 @@ func (ex *Executor) AttendShell(ctx context.Context, out string, spec rig.ShellS
 		return o, fmt.Errorf("%w: %s", rig.ErrInfrastructure, limit.reason())
 	}
 	return o, nil
+}
+
+// completeShell gives a user's command the present members and environment.
+func (ex *Executor) completeShell(spec rig.ShellSpec) (_ rig.ShellSpec, err error) {
+	spec.Env, spec.Members = map[string]string{}, slices.Clone(ex.Members)
+	if maps.Copy(spec.Env, ex.Env); ex.userPath != "" {
+		spec.Env["PATH"] = ex.userPath
+	}
+	if spec.Dir != "" {
+		spec.Dir, err = filepath.Abs(spec.Dir)
+	}
+	return spec, err
 }
 
 // shellAction runs a shell command before or after the procedure.
@@ -149,11 +157,15 @@ func (p *scenarioRunner) setupShell(id, script string) Action {
 // files of its output.
 func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) error {
 	const timeout = 5 * time.Minute
+	script, err := scenario.WithFailingNegations(script)
+	if err != nil {
+		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
 	began := time.Now()
 	running, stop := ex.Meter.WithTimeout(ctx, timeout)
 	defer stop()
 	// Without the options, only the last command of several would count.
-	o, err := ex.runShell(running, id, "set -e -o pipefail; "+withFailingNegations(script), dir)
+	o, err := ex.runShell(running, id, "set -e -o pipefail; "+script, dir)
 	switch {
 	case ctx.Err() == nil && running.Err() != nil:
 		return ex.Meter.Excuse(fmt.Errorf("it did not exit within %v", timeout), began, timeout)
