@@ -120,7 +120,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [, gate, procedures, sweeps, scale, incidents, lives, rehearsals, postgres, hosts, runbooks, services, manual, labs, scenarios, suites, stories]
+        part: [gate, procedures, sweeps, scale, incidents, lives, rehearsals, postgres, hosts, runbooks, services, manual, labs, scenarios, suites, stories]
     runs-on: ubuntu-24.04
     timeout-minutes: 70
     steps:

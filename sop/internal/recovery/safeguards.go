@@ -34,11 +34,14 @@ func CanPause(snapshot view.Saved, wasInUse bool) plan.Safeguard {
 	})
 }
 
-// SafeguardsIfPaused are the Safeguards of a scope that is about to be paused, and that its run has to resume.
-func SafeguardsIfPaused(prefix string) []plan.Safeguard {
+// SafeguardsIfPaused are the Safeguards of a scope that is about to be paused, and that the run of a target has to resume.
+func SafeguardsIfPaused(prefix, target string) []plan.Safeguard {
 	return safeguardsFor(func(v view.View) (Paused, bool) {
 		live, exists := LiveScope(v, prefix)
-		return live.Choice(v), exists && !live.IsPaused()
+		p := live.Choice(v)
+		p.pause.By = target
+		p.pause = p.withExcused(p.pause)
+		return p, exists && !live.IsPaused()
 	})
 }
 

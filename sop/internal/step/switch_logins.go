@@ -216,7 +216,7 @@ func (s LoginSwitch) Pause(v view.View) (pause, resume []plan.Step, needs []plan
 		live, _ := recovery.LiveScope(v, scope.Prefix)
 		if r := scope.PauseOnRequest(v); r.Precaution == recovery.PauseFirst {
 			paused := pausedScope{Scope: scope, target: target, hosts: scope.Hosts(v), unpausedRevision: &live.ConfigRevision}
-			canResume := recovery.SafeguardsIfPaused(scope.Prefix)
+			canResume := recovery.SafeguardsIfPaused(scope.Prefix, target)
 			needs = append(needs, canResume...)
 			first := WithSafeguards(PauseForRepair(v, r, target), canResume...)
 			pause = append(pause, paused.inLane(v, first, WaitForPause(v, scope))...)
