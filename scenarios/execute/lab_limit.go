@@ -99,9 +99,6 @@ func (ex *Executor) lostQuorumBefore(t time.Time) bool {
 // WatchLimits makes the verdict unknown if a command leaves something on a host that the embedded lab does not simulate,
 // such as MemoryMax= in etcd's unit. What a host had before does not count: a new member gets a copy of the others' unit.
 func (ex *Executor) WatchLimits(in *Invocation) {
-	if ex.Rig.Backend.Kind() == rig.ContainerLab {
-		return
-	}
 	var before []string
 	var began time.Time
 	begin, end := in.Begin, in.End
@@ -126,6 +123,9 @@ func (ex *Executor) WatchLimits(in *Invocation) {
 }
 
 func (ex *Executor) unsimulated(ctx context.Context) (all []string) {
+	if ex.Rig.Backend.Kind() == rig.ContainerLab {
+		return nil
+	}
 	for _, name := range ex.Rig.Backend.Hosts() {
 		all = append(all, hosttools.Unsimulated(ctx, ex.Rig.Backend.Host(name))...)
 	}

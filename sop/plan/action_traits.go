@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -67,10 +68,11 @@ type ActionTraits struct {
 	Reobserve *view.HostPart
 }
 
-// TraitsOfAction returns the traits of an action. Nil has no kind.
+// TraitsOfAction returns the traits of an action. Nil has no kind. Nor has a user's type that embeds
+// an action, because the engine cannot execute it.
 func TraitsOfAction(a Act) ActionTraits {
 	var t ActionTraits
-	if a != nil {
+	if a != nil && reflect.TypeOf(a).PkgPath() == reflect.TypeFor[On]().PkgPath() {
 		t = a.traits()
 	}
 	if t.Timeout == Brief {

@@ -235,8 +235,8 @@ func (c *capturer) partsOf(v view.View, h *capture.Host) (parts []capture.Part) 
 			h.CertificateExpires = at
 		}
 	}
-	hasKey := exists(in.Key) || facts.Sums[in.Key] != ""
-	isFormerMember := !v.IsMemberHost(h.Name) && !configured && !facts.Units[in.Unit].Runs()
+	_, hasKey := facts.Sums[in.Key]
+	isFormerMember := h.Member == nil && !configured && !facts.Units[in.Unit].Runs()
 	for part, has := range map[capture.Part]bool{
 		capture.NoKey:         in.TLS && exists(in.Cert) && !hasKey && isFormerMember,
 		capture.User:          facts.Users[in.User] || facts.Units[in.Unit].Runs(),
