@@ -95,7 +95,7 @@ func (a DefragMember) ByHand(v view.View) []string {
 }
 
 // Effects implements Act.
-func (a DefragMember) Effects(view.View) []Effect { return []Effect{BlocksMember{Host: a.Host}} }
+func (a DefragMember) Effects(view.View) []Effect { return []Effect{BlocksMember(a)} }
 
 func (a DefragMember) traits() ActionTraits {
 	return ActionTraits{Kind: ActDefragment, Host: a.Host, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
