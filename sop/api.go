@@ -10,7 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -113,10 +115,10 @@ func Tee(first Journal, others ...Journal) Journal { return journal.Tee(first, o
 
 // Built-in procedures. Package sop/procedure has all of them.
 type (
-	AddMember      = procedure.AddMember
-	CreateCluster  = procedure.CreateCluster
-	MoveLeadership = procedure.MoveLeadership
-	StopMember     = procedure.StopMember
+	AddMember      = membership.AddMember
+	CreateCluster  = lifecycle.CreateCluster
+	MoveLeadership = maintenance.MoveLeadership
+	StopMember     = maintenance.StopMember
 )
 
 // The actions of a Step, and the types of their fields.
@@ -257,7 +259,7 @@ func KindOf(a Act) ActKind { return plan.KindOf(a) }
 // StartMemberStep returns the step that starts the member on a host, and waits until it serves and has
 // caught up. If a run has stopped that member and cannot reach this step, it starts the member anyway.
 // Members that need each other for a quorum must start together: set InParallel in their steps.
-func StartMemberStep(v View, host string) Step { return procedure.StartMemberStep(v, host) }
+func StartMemberStep(v View, host string) Step { return maintenance.StartMemberStep(v, host) }
 
 // RunName returns the name of a run's directory. The names sort by start time.
 func RunName(began time.Time, p Procedure) string {

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -20,7 +20,7 @@ import (
 func validTarget(name string) sop.Target {
 	return sop.Target{
 		Name: name, Summary: "restarts", Args: []string{"HOST"}, Steps: []plan.StepID{plan.StepRestart},
-		Build: func(c sop.TargetCall) (plan.Procedure, error) { return procedure.Restart{Since: c.Began}, nil },
+		Build: func(c sop.TargetCall) (plan.Procedure, error) { return maintenance.Restart{Since: c.Began}, nil },
 	}
 }
 

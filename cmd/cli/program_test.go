@@ -22,7 +22,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/target"
 )
 
@@ -124,23 +126,23 @@ func TestFlagsThatAreReadAreThoseDeclared(t *testing.T) {
 
 func TestFlagsReachTheProcedure(t *testing.T) {
 	for line, want := range map[string]func(s *session) plan.Procedure{
-		"addMember h": func(*session) plan.Procedure { return procedure.AddMember{Host: "h"} },
+		"addMember h": func(*session) plan.Procedure { return membership.AddMember{Host: "h"} },
 		"destroyCluster -clean=false": func(s *session) plan.Procedure {
-			return procedure.DestroyCluster{Clean: new(false), Stamp: plan.Stamp(s.began)}
+			return lifecycle.DestroyCluster{Clean: new(false), Stamp: plan.Stamp(s.began)}
 		},
 		"replaceMember a b": func(s *session) plan.Procedure {
-			return procedure.ReplaceMember{Old: "a", New: "b", Stamp: plan.Stamp(s.began)}
+			return membership.ReplaceMember{Old: "a", New: "b", Stamp: plan.Stamp(s.began)}
 		},
 		"migrate a,b -stale=refuse": func(s *session) plan.Procedure {
-			return procedure.Migrate{Hosts: []string{"a", "b"}, Stamp: plan.Stamp(s.began)}
+			return membership.Migrate{Hosts: []string{"a", "b"}, Stamp: plan.Stamp(s.began)}
 		},
-		"restart":          func(s *session) plan.Procedure { return procedure.Restart{Soak: plan.Soak, Since: s.began} },
-		"restart -soak=0s": func(s *session) plan.Procedure { return procedure.Restart{Since: s.began} },
+		"restart":          func(s *session) plan.Procedure { return maintenance.Restart{Soak: plan.Soak, Since: s.began} },
+		"restart -soak=0s": func(s *session) plan.Procedure { return maintenance.Restart{Since: s.began} },
 		"upgrade v3.6.16 -downgrade -soak=1s": func(*session) plan.Procedure {
-			return procedure.Upgrade{Version: "3.6.16", Down: true, Soak: time.Second}
+			return maintenance.Upgrade{Version: "3.6.16", Down: true, Soak: time.Second}
 		},
-		"defrag -least=2MiB":  func(*session) plan.Procedure { return procedure.Defragment{Least: 2 << 20, Soak: plan.Soak} },
-		"compact -revision=7": func(*session) plan.Procedure { return procedure.Compact{Revision: 7} },
+		"defrag -least=2MiB":  func(*session) plan.Procedure { return maintenance.Defragment{Least: 2 << 20, Soak: plan.Soak} },
+		"compact -revision=7": func(*session) plan.Procedure { return maintenance.Compact{Revision: 7} },
 	} {
 		t.Run(line, func(t *testing.T) {
 			s := programFor(t, line).session(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/output/describe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -35,7 +35,7 @@ func everything() view.Scope { return view.Scope{AllHosts: true, Hash: true, Dis
 
 func (p Program) alarmList(ctx context.Context, c command.Call) error {
 	return p.query(ctx, c, everything(), func(s *session, v view.View) error {
-		alarms := procedure.AlarmsOf(diagnose.Investigate(ctx, s.site.Observer(), v))
+		alarms := maintenance.AlarmsOf(diagnose.Investigate(ctx, s.site.Observer(), v))
 		if c.Bool("json") {
 			return s.printJSON(alarms)
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/reconcile"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
@@ -51,7 +51,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 			return failed(err)
 		}
 		if _, err := snapshotfile.ReadSnapshot(snapshot); err != nil {
-			return failed(procedure.Restore{Problem: err.Error()}.CheckSnapshot())
+			return failed(backup.Restore{Problem: err.Error()}.CheckSnapshot())
 		}
 	}
 	v, err := s.observe(ctx, view.Scope{Auth: p != nil && mayChangePasswords(p)})
@@ -71,7 +71,7 @@ func (s *session) rehearse(ctx context.Context, p plan.Procedure, faults []scena
 		Snapshot: snapshot, Revision: v.Revision(),
 		Prefix: s.prefix(), Verbose: s.call.Bool("verbose"),
 	}
-	restore, isRestore := p.(procedure.Restore)
+	restore, isRestore := p.(backup.Restore)
 	if isRestore && filepath.Base(restore.File) != filepath.Base(spec.Args[1]) {
 		spec.Args[1] = restore.File // of a directory, from which the twin could choose another file
 	}

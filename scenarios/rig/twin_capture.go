@@ -28,7 +28,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -256,7 +256,7 @@ func (t *CapturedTwin) backUp(ctx context.Context, r *Rig, taken time.Time) erro
 	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
 	defer stop()
 	file := filepath.Join(filepath.Dir(r.Inventory()), fmt.Sprintf("twin-%d.db", time.Now().Unix()))
-	if _, err := o.Runner.Do(ctx, procedure.Snapshot{File: file, Since: time.Now()}); err != nil {
+	if _, err := o.Runner.Do(ctx, backup.Snapshot{File: file, Since: time.Now()}); err != nil {
 		return err
 	}
 	v, err := o.Site.Observe(ctx, view.Scope{AllHosts: true})

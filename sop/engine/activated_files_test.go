@@ -11,7 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -27,16 +29,16 @@ func TestAnEditAfterTheReview(t *testing.T) {
 	appendTo := func(host, file, line string) func(*fake.Rig) {
 		return func(g *fake.Rig) { g.PutFile(host, file, g.Content(host, file)+line+"\n") }
 	}
-	restart := func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now()} }
-	add := func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }
+	restart := func(*fake.Rig) plan.Procedure { return maintenance.Restart{Since: time.Now()} }
+	add := func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }
 	rollOut := func(g *fake.Rig) plan.Procedure {
 		g.Ask("etcd_election_timeout: 2000")
-		return procedure.ReloadConfig{Settings: true, Restart: true}
+		return rollout.ReloadConfig{Settings: true, Restart: true}
 	}
 	member, database := fake.Hosts[1], fake.PgHosts[1]
 	reload := func(g *fake.Rig) plan.Procedure {
 		g.ShortenPatroniLists(database)
-		return procedure.ReloadConfig{}
+		return rollout.ReloadConfig{}
 	}
 	for _, c := range []struct {
 		name      string
@@ -82,7 +84,7 @@ func TestAnEditDuringAReviewedRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.WithClients(3)
-				p, op := procedure.Restart{Since: time.Now()}, g.Operator()
+				p, op := maintenance.Restart{Since: time.Now()}, g.Operator()
 				op.Runner.Expect = reviewedHash(g, p)
 				restarts := 0
 				op.Runner.Point = func(at engine.Point) {

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestChangeOfMembersWarnsOfAPIServers(t *testing.T) {
@@ -28,8 +29,8 @@ func TestChangeOfMembersWarnsOfAPIServers(t *testing.T) {
 			require.NoError(t, err)
 			return strings.Contains(op.Transcript(), "--etcd-servers on node1")
 		}
-		require.False(t, warns(procedure.Restart{Since: time.Now()}))
-		require.True(t, warns(procedure.AddMember{Host: fake.Hosts[3]}))
-		require.False(t, warns(procedure.AddMember{Host: fake.Hosts[3]}), "nothing changes the second time")
+		require.False(t, warns(maintenance.Restart{Since: time.Now()}))
+		require.True(t, warns(membership.AddMember{Host: fake.Hosts[3]}))
+		require.False(t, warns(membership.AddMember{Host: fake.Hosts[3]}), "nothing changes the second time")
 	})
 }

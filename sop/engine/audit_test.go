@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -28,7 +28,7 @@ func TestNotes(t *testing.T) {
 		}
 		op := g.Operator()
 		op.Runner.Reason = "CHG-7, the new rack"
-		res, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		res, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(t, err)
 		for i, h := range fake.Hosts {
 			if i > 3 {
@@ -44,11 +44,11 @@ func TestNotes(t *testing.T) {
 
 		// A refused run writes no line.
 		g.World.Machines[fake.Hosts[4]].Listeners[2379] = "consul"
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[4]}, "blank-host")
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[4]}, "blank-host")
 		require.Empty(g.T, g.World.Machines[fake.Hosts[4]].Notes)
 		// A run with an empty plan writes no line.
 		before := len(g.World.Machines[fake.Hosts[0]].Notes)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Len(g.T, g.World.Machines[fake.Hosts[0]].Notes, before)
 	})
 }
@@ -64,7 +64,7 @@ func TestNoteThatCannotBeWritten(t *testing.T) {
 			return fake.Fault{}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(t, err)
 		told := 0
 		for _, r := range op.Records {
@@ -83,7 +83,7 @@ func TestWaiverKeepsItsReason(t *testing.T) {
 		g.World.Machines[fake.Hosts[1]].Skew = 3 * time.Second
 		op := g.Operator()
 		op.Runner.Waive, op.Runner.Reason = []string{"clocks"}, "CHG-8"
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Regexp(g.T, `waived clocks: .*by 3s.*, reason: CHG-8`, op.Transcript())
 		names, err := filepath.Glob(filepath.Join(op.Site.StateDir().RunsDir(), op.Runner.Run+"-*", "journal.jsonl"))
@@ -104,7 +104,7 @@ func TestNotAfter(t *testing.T) {
 		g.UpWith()
 		whole := g.Clone(filepath.Join(fake.TempDir(g.T), "whole"))
 		began := time.Now()
-		whole.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		whole.Must(membership.AddMember{Host: fake.Hosts[3]})
 		took := time.Since(began)
 		require.Greater(g.T, took, 16*time.Millisecond)
 		refusals := 0
@@ -122,7 +122,7 @@ func TestNotAfter(t *testing.T) {
 					delete(sent, r.Step)
 				}
 			}
-			res, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+			res, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 			require.Empty(g.T, sent, "something was sent and not waited for")
 			if err == nil {
 				continue
@@ -132,12 +132,12 @@ func TestNotAfter(t *testing.T) {
 			require.ErrorAs(g.T, err, &r, op.Transcript())
 			require.Equal(g.T, "not-after", r.Safeguard)
 			require.Equal(g.T, res.Changed, r.Changed)
-			end := output.Ending{Procedure: procedure.AddMember{Host: fake.Hosts[3]}, Err: err, Result: res, Command: "x addMember " + fake.Hosts[3], Prefix: "x ", Now: time.Now()}.Text()
+			end := output.Ending{Procedure: membership.AddMember{Host: fake.Hosts[3]}, Err: err, Result: res, Command: "x addMember " + fake.Hosts[3], Prefix: "x ", Now: time.Now()}.Text()
 			require.Contains(g.T, end, "Go on:   x addMember "+fake.Hosts[3])
 			if res.Changed {
 				require.Contains(g.T, end, "Give up: x removeMember "+fake.Hosts[3])
 			}
-			cut.Must(procedure.AddMember{Host: fake.Hosts[3]})
+			cut.Must(membership.AddMember{Host: fake.Hosts[3]})
 			require.Equal(g.T, fake.VotersText(1, 2, 3, 4), cut.Roles())
 		}
 		require.Greater(g.T, refusals, 8)

@@ -21,7 +21,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -74,7 +74,7 @@ func TestBatch(t *testing.T) {
 		for _, n := range []int{3, 4} {
 			op := g.Operator()
 			sent := wired(op, func(int) (int, bool) { return 0, false })
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[n]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[n]})
 			require.NoError(g.T, err, op.Transcript())
 			slices.Sort(*sent)
 			// The batches are the new member's own endpoint list, its start, its drop-in, the
@@ -108,13 +108,13 @@ func TestBatchLosesItsConnection(t *testing.T) {
 				once = true
 				return made, true
 			})
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 			require.True(g.T, once)
 			if made == 0 {
 				// No change took effect before the timeout, so the outcome is unknown.
 				require.ErrorIs(g.T, err, engine.ErrUndecided)
 				require.ErrorContains(g.T, err, "create /etc/etcd")
-				cut.Must(procedure.AddMember{Host: fake.Hosts[3]})
+				cut.Must(membership.AddMember{Host: fake.Hosts[3]})
 			} else {
 				require.NoError(g.T, err, op.Transcript())
 				for i, r := range op.Records {
@@ -142,7 +142,7 @@ func TestBatchFails(t *testing.T) {
 			return fake.Fault{}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, full)
 		require.ErrorContains(g.T, err, "write server.crt: ")
 		said := map[string]string{}
@@ -156,7 +156,7 @@ func TestBatchFails(t *testing.T) {
 		require.Equal(g.T, "not attempted, because write server.crt failed", said["write etcd.conf"])
 		require.False(g.T, slices.ContainsFunc(g.World.Sent, func(s string) bool { return strings.HasPrefix(s, "write /etc/etcd/etcd.conf on "+fake.Hosts[3]) }))
 		g.World.Hazards = nil
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 	})
 }
@@ -171,9 +171,9 @@ func TestBatchWithoutAnAnswer(t *testing.T) {
 				op.Runner.Journal = journal.JournalFunc(func(journal.Record) error { return errors.New("No space left on device") })
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorContains(g.T, err, "start etcd: No space left on device")
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 	})
 }
 
@@ -190,11 +190,11 @@ func TestBatchInterrupted(t *testing.T) {
 			stop()
 			return 3, true
 		})
-		_, err := op.DoCtx(ctx, procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.DoCtx(ctx, membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, context.Canceled)
 		require.ErrorIs(g.T, err, engine.ErrUndecided)
 		require.Equal(g.T, 4, output.ExitStatus(err, true))
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 	})
 }
 

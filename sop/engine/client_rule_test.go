@@ -11,7 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -25,9 +27,9 @@ func TestAClientKeepsItsOnlyMember(t *testing.T) {
 	testenv.Slow(t)
 	const stamp = "20260102T150405Z"
 	for _, p := range []plan.Procedure{
-		procedure.RemoveMember{Host: fake.Hosts[1], Stamp: stamp},
-		procedure.ReplaceMember{Old: fake.Hosts[1], New: fake.Hosts[4], Stamp: stamp},
-		procedure.StopMember{Hosts: []string{fake.Hosts[1]}},
+		membership.RemoveMember{Host: fake.Hosts[1], Stamp: stamp},
+		membership.ReplaceMember{Old: fake.Hosts[1], New: fake.Hosts[4], Stamp: stamp},
+		maintenance.StopMember{Hosts: []string{fake.Hosts[1]}},
 	} {
 		fake.InFakeTime(t, 4, func(g *fake.Rig) {
 			g.UpWith()
@@ -44,13 +46,13 @@ func TestAClientKeepsItsOnlyMember(t *testing.T) {
 
 func TestAClientBlocksNoHarmlessWork(t *testing.T) {
 	for name, work := range map[string]func(g *fake.Rig) plan.Procedure{
-		"a restart": func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now()} },
+		"a restart": func(*fake.Rig) plan.Procedure { return maintenance.Restart{Since: time.Now()} },
 		"the stop of a member whose client uses another too": func(*fake.Rig) plan.Procedure {
-			return procedure.StopMember{Hosts: []string{fake.Hosts[0]}}
+			return maintenance.StopMember{Hosts: []string{fake.Hosts[0]}}
 		},
 		"the stop of a corrupt member": func(g *fake.Rig) plan.Procedure {
 			g.Alarm(fake.Hosts[1])
-			return procedure.StopMember{Hosts: []string{fake.Hosts[1]}}
+			return maintenance.StopMember{Hosts: []string{fake.Hosts[1]}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,13 +89,13 @@ func TestEnableAuthKeepsUnknownClients(t *testing.T) {
 		g.WithClients(3)
 		g.GiveClientsLogin("pg")
 		g.World.Machines[fake.Hosts[1]].Callers = []string{"10.10.10.50:4000", fake.PgHosts[0] + ":4001"}
-		r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, safeguard.UnknownClients)
+		r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, safeguard.UnknownClients)
 		require.Contains(t, r.Found, "10.10.10.50 is connected to "+fake.Hosts[1])
 		require.NotContains(t, r.Found, fake.PgHosts[0])
 
 		op := g.AsRoot()
 		op.Runner.Waive = []string{safeguard.UnknownClients}
-		g.MustAs(op, procedure.EnableAuth{})
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{}) // they have not been locked out by this run
+		g.MustAs(op, auth.EnableAuth{})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{}) // they have not been locked out by this run
 	})
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -69,9 +70,9 @@ func TestFullObservations(t *testing.T) {
 			time.Sleep(2 * plan.HealthInterval)
 		}
 		run(g.Create(), 15)
-		run(procedure.AddMember{Host: fake.Hosts[3]}, 23)
+		run(membership.AddMember{Host: fake.Hosts[3]}, 23)
 		g.Lead(fake.Hosts[0])
-		run(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, 19)
-		run(procedure.Restart{Since: time.Now()}, 13)
+		run(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, 19)
+		run(maintenance.Restart{Since: time.Now()}, 13)
 	})
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -69,11 +71,11 @@ func TestUnknownEtcdIsNotStoppedWithoutConsent(t *testing.T) {
 			{fake.Replace(1, 4), safeguard.Consent},
 			{fake.To(2, 3, 4), safeguard.Consent},
 			{fake.To(1, 2, 3), safeguard.Consent},
-			{procedure.RemoveMember{Host: m.Name, Stamp: fake.StampNow()}, safeguard.Consent},
+			{membership.RemoveMember{Host: m.Name, Stamp: fake.StampNow()}, safeguard.Consent},
 			{act(host.SetAside{Path: config.DefaultDataDir, Stamp: fake.StampNow()}), safeguard.Consent},
-			{procedure.DestroyCluster{Stamp: fake.StampNow()}, safeguard.Consent},
-			{procedure.PurgeHost{Host: m.Name}, safeguard.NoMember},
-			{procedure.StopMember{Hosts: []string{m.Name}}, safeguard.OwnData},
+			{lifecycle.DestroyCluster{Stamp: fake.StampNow()}, safeguard.Consent},
+			{lifecycle.PurgeHost{Host: m.Name}, safeguard.NoMember},
+			{maintenance.StopMember{Hosts: []string{m.Name}}, safeguard.OwnData},
 			{act(host.Systemctl{Verb: host.Restart, Unit: config.UnitName}), safeguard.OwnData},
 		} {
 			op := g.Operator()
@@ -108,7 +110,7 @@ func TestUnknownEtcdThatStartsDuringTheConfirmationIsNotStopped(t *testing.T) {
 			startEtcd(g, m)
 			return nil
 		}
-		_, err := op.Do(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		_, err := op.Do(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		require.ErrorIs(t, err, engine.ErrPlanChanged, op.Transcript())
 		require.NotNil(t, m.Proc)
 	})
@@ -153,7 +155,7 @@ func TestSilentMemberIsComparedBeforeItsDataIsSetAside(t *testing.T) {
 				silent := withSilentMember(g, c.isForced)
 				g.Write(fake.InventoryText(c.inventory, "", ""))
 				op := g.Operator()
-				g.MustAs(op, procedure.RemoveMember{Host: silent, Stamp: fake.StampNow()})
+				g.MustAs(op, membership.RemoveMember{Host: silent, Stamp: fake.StampNow()})
 				if c.shown == "" {
 					require.Empty(g.T, op.Consent)
 					return
@@ -172,6 +174,6 @@ func TestSilentForcedMemberIsNotRepaired(t *testing.T) {
 		silent := withSilentMember(g, true)
 		_, text := g.Status(g.Operator())
 		require.Contains(g.T, text, "split-cluster")
-		g.Refusal(g.Operator(), procedure.RepairMember{Hosts: []string{silent}, Since: time.Now()}, safeguard.LastCopy)
+		g.Refusal(g.Operator(), membership.RepairMember{Hosts: []string{silent}, Since: time.Now()}, safeguard.LastCopy)
 	})
 }

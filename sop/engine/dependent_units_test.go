@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 const requiresEtcd = "Requires=etcd.service"
@@ -107,7 +107,7 @@ func TestOneRefusalHasTheEditsForAllHosts(t *testing.T) {
 		g.World.Machines[fake.Hosts[0]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd))
 		g.World.Machines[fake.Hosts[1]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd+" data.mount"))
 		g.World.Machines[fake.Hosts[2]].DependOnEtcd(packaged)
-		restart := procedure.Restart{Since: time.Now()}
+		restart := maintenance.Restart{Since: time.Now()}
 		hint := g.Refusal(g.Operator(), restart, safeguard.DependentUnits).Hint.String()
 		require.Equal(g.T, 1, strings.Count(hint, "sed -i"), hint)
 		require.Contains(g.T, hint, "on "+fake.Hosts[1]+", remove etcd.service from Requires=")
@@ -129,7 +129,7 @@ func TestDependencyThatAppearsDuringARunIsRefused(t *testing.T) {
 		op := afterRestartOn(g, fake.Hosts[0], func() {
 			g.World.Machines[fake.Hosts[1]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd))
 		})
-		require.True(g.T, g.Refused(op, procedure.Restart{Since: time.Now()}, safeguard.DependentUnits).Changed)
+		require.True(g.T, g.Refused(op, maintenance.Restart{Since: time.Now()}, safeguard.DependentUnits).Changed)
 	})
 }
 

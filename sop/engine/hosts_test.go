@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestOneMachineUnderTwoNamesIsRefused(t *testing.T) {
@@ -24,7 +24,7 @@ func TestOneMachineUnderTwoNamesIsRefused(t *testing.T) {
 		machines[fake.Hosts[2]] = third
 		g.UpWith()
 		machines[fake.Hosts[4]] = machines[fake.Hosts[3]]
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3] + "," + fake.Hosts[4]}, fake.To(4, 5, 6)} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3] + "," + fake.Hosts[4]}, fake.To(4, 5, 6)} {
 			r := g.Refusal(g.Operator(), p, safeguard.ValidHosts)
 			require.Contains(t, r.Found, fake.Hosts[3]+" and "+fake.Hosts[4])
 		}
@@ -51,7 +51,7 @@ func TestHostThatIsOffIsNotToldToInstallEtcd(t *testing.T) {
 		}
 		g.UpWith()
 		g.World.Machines[fake.Hosts[3]].PowerOff()
-		check(procedure.AddMember{Host: fake.Hosts[3]})
+		check(membership.AddMember{Host: fake.Hosts[3]})
 		check(fake.Replace(1, 4))
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -28,12 +29,12 @@ func TestBrokenLinksCountInEveryProcedure(t *testing.T) {
 		cutLink(g, b, c)
 		g.Waive = []string{"spare"}
 		for _, p := range []plan.Procedure{
-			procedure.Restart{Since: time.Now()}, procedure.StopMember{Hosts: []string{a}}, procedure.RemoveMember{Host: a, Stamp: fake.StampNow()}, procedure.Defragment{},
+			maintenance.Restart{Since: time.Now()}, maintenance.StopMember{Hosts: []string{a}}, membership.RemoveMember{Host: a, Stamp: fake.StampNow()}, maintenance.Defragment{},
 			fake.OneStep(func(v view.View) plan.Step { return step.StopUnit(v, a) }),
 		} {
 			require.Contains(g.T, g.Refusal(g.Operator(), p, "votes").Found, "no connection between "+b+" and "+c, p)
 		}
-		g.Must(procedure.RemoveMember{Host: b, Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: b, Stamp: fake.StampNow()})
 	})
 }
 
@@ -45,11 +46,11 @@ func TestBrokenLinksCountForSeveralMembersAndTheLeader(t *testing.T) {
 		for _, other := range fake.Hosts[1:4] {
 			cutLink(g, fake.Hosts[4], other)
 		}
-		g.Refusal(g.Operator(), procedure.StopMember{Hosts: fake.Hosts[:2]}, "votes")
-		g.Refusal(g.Operator(), procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "spare")
-		_, err := g.Operator().Do(procedure.MoveLeadership{To: fake.Hosts[4]})
+		g.Refusal(g.Operator(), maintenance.StopMember{Hosts: fake.Hosts[:2]}, "votes")
+		g.Refusal(g.Operator(), membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "spare")
+		_, err := g.Operator().Do(maintenance.MoveLeadership{To: fake.Hosts[4]})
 		require.ErrorContains(g.T, err, "connected to a quorum")
-		g.Must(procedure.StopMember{Hosts: fake.Hosts[:1]})
+		g.Must(maintenance.StopMember{Hosts: fake.Hosts[:1]})
 	})
 }
 
@@ -63,7 +64,7 @@ func TestLinkThatBreaksDuringARestartEndsIt(t *testing.T) {
 				cutLink(g, fake.Hosts[1], fake.Hosts[2])
 			}
 		}
-		_, err := op.Do(procedure.Restart{Since: time.Now()})
+		_, err := op.Do(maintenance.Restart{Since: time.Now()})
 		require.ErrorContains(g.T, err, "no connection between")
 		require.Same(g.T, leader, g.World.Machines[fake.Hosts[0]].Proc)
 	})

@@ -21,7 +21,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -37,11 +39,11 @@ func TestSecondOperatorIsRefused(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.UpWith()
 				first := g.Operator()
-				_, finish := g.Hold(first, procedure.AddMember{Host: fake.Hosts[3]})
+				_, finish := g.Hold(first, membership.AddMember{Host: fake.Hosts[3]})
 				op := second(g)
 				var waited time.Duration
 				began := time.Now()
-				_, err := op.Do(procedure.AddMember{Host: fake.Hosts[4]})
+				_, err := op.Do(membership.AddMember{Host: fake.Hosts[4]})
 				waited = time.Since(began)
 				var r *plan.Refusal
 				require.ErrorAs(g.T, err, &r, op.Transcript())
@@ -54,7 +56,7 @@ func TestSecondOperatorIsRefused(t *testing.T) {
 				require.NoError(g.T, finish())
 				require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 				if name == "same host" { // the other host's inventory is now out of date
-					g.Must(procedure.AddMember{Host: fake.Hosts[4]})
+					g.Must(membership.AddMember{Host: fake.Hosts[4]})
 				}
 			})
 		})
@@ -67,14 +69,14 @@ func TestTakeover(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		kill, _ := g.Hold(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]})
+		kill, _ := g.Hold(g.Operator(), membership.AddMember{Host: fake.Hosts[3]})
 		kill()
 		require.Len(g.T, g.Etcd().Keys, 2, "the killed run's lock and its probe write")
 		for key, kv := range g.Etcd().Keys {
 			require.NotZero(g.T, kv.Lease, key)
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.NotContains(g.T, op.Transcript(), "the lock of", "it did not wait")
 		require.Empty(g.T, g.Etcd().Keys)
@@ -82,7 +84,7 @@ func TestTakeover(t *testing.T) {
 	})
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		kill, _ := g.Hold(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]})
+		kill, _ := g.Hold(g.Operator(), membership.AddMember{Host: fake.Hosts[3]})
 		kill()
 		op := g.Other()
 		began := time.Now()
@@ -95,7 +97,7 @@ func TestTakeover(t *testing.T) {
 				}
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, op.Transcript(), "which expires in")
 		require.Greater(g.T, time.Since(began), plan.LockTTL-2*time.Second)
@@ -139,7 +141,7 @@ func TestLockLost(t *testing.T) {
 				n = len(g.World.Sent)
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, observe.ErrLockLost)
 		require.Len(g.T, g.World.Sent, n, "nothing was changed without it")
 	})
@@ -154,7 +156,7 @@ func TestLockWithoutALease(t *testing.T) {
 		err := c.Put(&pb.PutRequest{Key: []byte(view.LockKey), Value: []byte(`{"user":"dba"}`)})
 		g.World.Mu.Unlock()
 		require.NoError(g.T, err)
-		r := g.Refused(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "lock")
+		r := g.Refused(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "lock")
 		require.False(g.T, r.Changed)
 		require.Contains(g.T, r.Hint.String(), "etcdctl del "+view.LockKey)
 	})
@@ -211,7 +213,7 @@ func TestLockAfterAnAlarm(t *testing.T) {
 			if p.Title == "add as learner" && p.State == journal.Began {
 				met = true
 				second := g.Other()
-				_, err := second.Do(procedure.MoveLeadership{From: fake.Hosts[0]})
+				_, err := second.Do(maintenance.MoveLeadership{From: fake.Hosts[0]})
 				var r *plan.Refusal
 				require.ErrorAs(g.T, err, &r, second.Transcript())
 				require.Equal(g.T, "lock", r.Safeguard)
@@ -235,13 +237,13 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 			return fake.Fault{Drop: slices.Contains([]string{"grant", "put", "revoke"}, what) && time.Now().Before(until)}
 		}
 	}
-	addMember := procedure.AddMember{Host: fake.Hosts[3]}
+	addMember := membership.AddMember{Host: fake.Hosts[3]}
 	t.Run("a stop of all members", func(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			commitNothing(g, time.Now().Add(time.Hour))
-			_, finish := g.Hold(g.Operator(), procedure.StopCluster{})
-			g.Refused(g.Other(), procedure.StopCluster{}, "lock")
+			_, finish := g.Hold(g.Operator(), lifecycle.StopCluster{})
+			g.Refused(g.Other(), lifecycle.StopCluster{}, "lock")
 			require.NoError(g.T, finish())
 			for _, h := range fake.Hosts[:3] {
 				require.Empty(g.T, g.World.Machines[h].Claim.Token, h)
@@ -254,7 +256,7 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 			kill, _ := g.Hold(g.Operator(), addMember)
 			defer kill()
 			commitNothing(g, time.Now().Add(time.Hour))
-			r := g.Refused(g.Other(), procedure.StopCluster{}, "lock")
+			r := g.Refused(g.Other(), lifecycle.StopCluster{}, "lock")
 			require.Contains(g.T, r.Found, addMember.String())
 			require.Contains(g.T, r.Hint.String(), "cannot expire")
 		})
@@ -270,11 +272,11 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			commitNothing(g, time.Now().Add(time.Hour))
-			_, finish := g.Hold(g.Operator(), procedure.StopCluster{})
+			_, finish := g.Hold(g.Operator(), lifecycle.StopCluster{})
 			commitNothing(g, time.Now())
 			r := g.Refused(g.Other(), addMember, "lock")
 			require.False(g.T, r.Changed)
-			require.Contains(g.T, r.Found, procedure.StopCluster{}.String())
+			require.Contains(g.T, r.Found, lifecycle.StopCluster{}.String())
 			require.NoError(g.T, finish())
 		})
 	})
@@ -283,7 +285,7 @@ func TestLockInAClusterThatCommitsNothing(t *testing.T) {
 			g.UpWith()
 			commitNothing(g, time.Now().Add(45*time.Second))
 			_, finish := g.Hold(g.Operator(), addMember)
-			g.Refused(g.Other(), procedure.AddMember{Host: fake.Hosts[4]}, "lock")
+			g.Refused(g.Other(), membership.AddMember{Host: fake.Hosts[4]}, "lock")
 			require.NoError(g.T, finish())
 			require.Empty(g.T, g.Etcd().Keys)
 		})
@@ -300,9 +302,9 @@ func TestLockKeyIsTakenAfterALostRequest(t *testing.T) {
 				g.World.Hazards = func(_, what string) fake.Fault {
 					return fake.Fault{Drop: what == call && !wasLost.Swap(true)}
 				}
-				_, finish := g.Hold(g.Operator(), procedure.StopCluster{})
+				_, finish := g.Hold(g.Operator(), lifecycle.StopCluster{})
 				require.True(g.T, wasLost.Load())
-				g.Refused(g.Other(), procedure.AddMember{Host: fake.Hosts[3]}, "lock")
+				g.Refused(g.Other(), membership.AddMember{Host: fake.Hosts[3]}, "lock")
 				require.NoError(g.T, finish())
 			})
 		})
@@ -314,7 +316,7 @@ func TestHostLocksExcludeARunThatGetsTheKey(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		repair, addMember := procedure.StartMember{Hosts: fake.Hosts[1:3]}, procedure.AddMember{Host: fake.Hosts[3]}
+		repair, addMember := maintenance.StartMember{Hosts: fake.Hosts[1:3]}, membership.AddMember{Host: fake.Hosts[3]}
 		g.StopEtcd(repair.Hosts...)
 		_, finish := g.Hold(g.Operator(), repair)
 		for _, name := range repair.Hosts {
@@ -336,7 +338,7 @@ func TestLockIsKept(t *testing.T) {
 		done := make(chan error)
 		op := g.Operator()
 		go func() {
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 			done <- err
 		}()
 		time.Sleep(50 * time.Second)
@@ -363,7 +365,7 @@ func TestProbe(t *testing.T) {
 		g.Lead(fake.Hosts[0])
 		time.Sleep(time.Second)
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "probe-write", r.Safeguard)
@@ -385,7 +387,7 @@ func TestProbeWaits(t *testing.T) {
 			return fake.Fault{Drop: what == "put" && strings.Contains(where, fake.Hosts[1]) && time.Since(began) < 7*time.Second}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, op.Transcript(), "retrying the write")
 	})
@@ -404,8 +406,8 @@ func leaderLocked(g *fake.Rig) string {
 func TestRefusalTakesNoLock(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[0]}, "no-member-yet")
-		_, _, err := g.Operator().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[0]}, "no-member-yet")
+		_, _, err := g.Operator().Runner.Explain(context.Background(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Empty(g.T, g.Etcd().Keys)
 	})
@@ -432,7 +434,7 @@ func TestReleaseInAHurry(t *testing.T) {
 		p    func(g *fake.Rig) plan.Procedure
 		what string
 	}{
-		"cluster": {func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "add"},
+		"cluster": {func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "add"},
 		"hosts":   {func(g *fake.Rig) plan.Procedure { return g.Create() }, "write /etc/etcd/etcd.conf"},
 	} {
 		t.Run(name, func(t *testing.T) {

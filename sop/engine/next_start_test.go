@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 // A member is not stopped if its start would fail outside of what a trial start runs.
@@ -62,7 +63,7 @@ func TestStartPrerequisites(t *testing.T) {
 					g.AddSettings(c.setting, name)
 				}
 				inStatus, sent := g.Examine().RestartCheckOf(name).SettingsError, len(g.World.Sent)
-				restart := procedure.Restart{Since: time.Now()}
+				restart := maintenance.Restart{Since: time.Now()}
 				if c.found == "" {
 					require.Empty(t, inStatus)
 					g.Must(restart)
@@ -82,7 +83,7 @@ func TestRestartNeedsTheWALWhereTheNextStartReadsIt(t *testing.T) {
 			g.UpWith()
 			time.Sleep(2 * time.Second)
 			g.AddSettings("wal-dir: "+dir, fake.Hosts[1])
-			require.Contains(t, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "member-data").Found, "there is no WAL in "+dir)
+			require.Contains(t, g.Refusal(g.Operator(), maintenance.Restart{Since: time.Now()}, "member-data").Found, "there is no WAL in "+dir)
 		})
 	}
 }
@@ -100,7 +101,7 @@ func TestRestartNeedsTheUnitAndTheBinary(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			damage(g.World.Machines[fake.Hosts[1]])
 			require.Equal(t, found, g.Examine().RestartCheckOf(fake.Hosts[1]).SettingsError)
-			require.Equal(t, found, g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable").Found)
+			require.Equal(t, found, g.Refused(g.Operator(), maintenance.Restart{Since: time.Now()}, "settings-readable").Found)
 		})
 	}
 }
@@ -124,7 +125,7 @@ func TestRepairOfARunningMembersInvalidConfiguration(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		before := g.SettingsOn(fake.Hosts[1])
 		g.AddSettings("max-txn-ops: many", fake.Hosts[1])
-		g.Must(procedure.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
+		g.Must(membership.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
 		require.Equal(t, before, g.SettingsOn(fake.Hosts[1]))
 	})
 }
@@ -142,7 +143,7 @@ func TestRestartRefusesAHarmfulEdit(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			require.Contains(t, g.FileOn(name, config.ConfPath), c.old)
 			g.PutFile(name, config.ConfPath, strings.Replace(g.FileOn(name, config.ConfPath), c.old, c.edited, 1))
-			if restart := (procedure.Restart{Since: time.Now()}); c.found == "" {
+			if restart := (maintenance.Restart{Since: time.Now()}); c.found == "" {
 				g.Must(restart)
 			} else {
 				require.Contains(t, g.Refusal(g.Operator(), restart, "settings-readable").Found, c.found)
@@ -156,7 +157,7 @@ func TestStartRefusesAQuotaThatStopsAllWrites(t *testing.T) {
 		g.UpWith()
 		g.StopEtcd(fake.Hosts[1])
 		g.EditConf(fake.Hosts[1], "quota-backend-bytes: 8589934592", "quota-backend-bytes: 8192")
-		start := procedure.StartMember{Hosts: fake.Hosts[1:2]}
+		start := maintenance.StartMember{Hosts: fake.Hosts[1:2]}
 		require.Contains(t, g.Refusal(g.Operator(), start, "settings-readable").Found, "would raise NOSPACE")
 	})
 }
@@ -166,7 +167,7 @@ func TestRepairOfACopiedConfigurationKeepsTheName(t *testing.T) {
 		g.UpWith()
 		g.StopEtcd(fake.Hosts[1])
 		g.PutFile(fake.Hosts[1], config.ConfPath, g.FileOn(fake.Hosts[0], config.ConfPath))
-		g.Must(procedure.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
+		g.Must(membership.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
 		require.Equal(t, "etcd-2", g.Conf(fake.Hosts[1]).Name)
 	})
 }
@@ -178,7 +179,7 @@ func TestStopWarnsOfSettingsThatTheNextStartCannotUse(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			name := fake.Hosts[1]
 			g.PutFile(name, config.ConfPath, strings.Replace(g.FileOn(name, config.ConfPath), "8589934592", value, 1))
-			warnings := g.Must(procedure.StopMember{Hosts: []string{name}}).Plan.WarningTexts()
+			warnings := g.Must(maintenance.StopMember{Hosts: []string{name}}).Plan.WarningTexts()
 			require.Regexp(t, "correct this before the member on "+name+" starts again: .*quota-backend-bytes", strings.Join(warnings, "\n"))
 		})
 	}
@@ -200,7 +201,7 @@ func TestRepairKeepsTLSFilesThatAnotherSettingUses(t *testing.T) {
 			key, conf := g.FileOn(name, config.ServerKeyPath), g.FileOn(name, config.ConfPath)
 			g.PutFile(name, "/etc/etcd/other.crt", g.FileOn(fake.Hosts[0], config.ServerCertPath))
 			g.PutFile(name, config.ConfPath, strings.Replace(conf, c.right, c.wrong, c.count))
-			op, repair := g.Operator(), procedure.RepairMember{Hosts: []string{name}, Since: time.Now()}
+			op, repair := g.Operator(), membership.RepairMember{Hosts: []string{name}, Since: time.Now()}
 			require.NoError(t, os.Remove(pki.DirAt(op.Site.PKI).CertPath("etcd-2"))) // as if another tool had issued it
 			require.Contains(t, g.Refusal(op, repair, "tls-paths").Found, c.found)
 			require.Equal(t, key, g.FileOn(name, config.ServerKeyPath))

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -20,7 +21,7 @@ import (
 // untilFirstChange runs a restart and returns how long it waited before its first change.
 func untilFirstChange(op *fake.Operator) time.Duration {
 	began := time.Now()
-	_, err := op.Do(procedure.Restart{Since: began})
+	_, err := op.Do(maintenance.Restart{Since: began})
 	require.NoError(op.Rig.T, err, op.Transcript())
 	return op.Records[slices.IndexFunc(op.Records, func(r journal.Record) bool { return r.State == journal.Recorded })].Time.Sub(began)
 }
@@ -30,9 +31,9 @@ func TestDecidedOutcomesDoNotWait(t *testing.T) {
 		g.UpWith()
 		require.NoError(g.T, os.RemoveAll(g.Operator().Site.StateDir().RunsDir()))
 		began := time.Now()
-		_, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
+		_, _, err := g.Operator().Runner.Explain(g.T.Context(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
-		g.Refusal(g.Operator(), procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "spare")
+		g.Refusal(g.Operator(), membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "spare")
 		require.False(g.T, g.Must(g.Create()).Changed)
 		require.Less(g.T, time.Since(began), observe.ProgressGap)
 	})

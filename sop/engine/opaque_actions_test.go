@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -108,7 +108,7 @@ func patching(takesDown bool) plan.Procedure {
 		return plan.Plan{Stages: []plan.Stage{{Title: "patch", Steps: []plan.Step{
 			stop,
 			step.OnHost(plan.StepWaitMember, "patch", h, touch, isMarked),
-			procedure.StartMemberStep(v, h),
+			maintenance.StartMemberStep(v, h),
 		}}}}
 	}}
 }

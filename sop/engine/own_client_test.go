@@ -21,7 +21,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -52,7 +55,7 @@ func TestCertificateThatOnlyPatroniRejectsIsRolledBack(t *testing.T) {
 			before[h] = g.Content(h, config.ServerCertPath)
 		}
 		withPatronictl(g, func(m *fake.Machine) bool { return m.Text(config.ServerCertPath) != before[m.Name] })
-		r := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, "clients-accepted")
+		r := g.Refused(g.Operator(), rotation.RotateCerts{Since: time.Now()}, "clients-accepted")
 		require.Contains(t, r.Found, "with patronictl: "+opensslRejects)
 		require.Contains(t, r.Found, "The change is rolled back")
 		require.NotContains(t, r.Found, "Even so")
@@ -72,9 +75,9 @@ func TestRotationReturnsFromACAThatPatroniRejects(t *testing.T) {
 			return !pki.SignedBy([]byte(m.Text(config.ServerCertPath)), []byte(oldCA))
 		})
 		g.Trusting()
-		g.Refused(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}, "clients-accepted")
+		g.Refused(g.Operator(), rotation.RotateAuthority{Phase: view.Sign}, "clients-accepted")
 
-		abandon := procedure.RotateAuthority{Phase: view.Abandon}
+		abandon := rotation.RotateAuthority{Phase: view.Abandon}
 		old, next := g.PKI().Root+"/ca/old", g.PKI().Root+"/ca/next"
 		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Hint.String(), "mv "+old+" "+next)
 		require.NoError(t, os.Rename(old, next))
@@ -92,7 +95,7 @@ func TestNextCAWithTheSameKeyCanBeAbandoned(t *testing.T) {
 		ca, err := g.PKI().Load()
 		require.NoError(t, err)
 		require.NoError(t, g.PKI().SaveNext(ca))
-		_, _, err = g.Operator().Runner.Explain(g.T.Context(), procedure.RotateAuthority{Phase: view.Abandon})
+		_, _, err = g.Operator().Runner.Explain(g.T.Context(), rotation.RotateAuthority{Phase: view.Abandon})
 		require.NoError(t, err)
 	})
 }
@@ -102,7 +105,7 @@ func TestPatronictlThatFailedBeforeStopsNoChange(t *testing.T) {
 		g.WithCerts(3)
 		withPatronictl(g, func(*fake.Machine) bool { return true })
 		op := g.Operator()
-		_, err := op.Do(procedure.RotateCerts{Since: time.Now()})
+		_, err := op.Do(rotation.RotateCerts{Since: time.Now()})
 		require.NoError(t, err)
 		require.Contains(t, op.Transcript(), "cannot be checked for Patroni")
 	})
@@ -127,9 +130,9 @@ func TestPatronictlRunsOnlyForChangesOfAccess(t *testing.T) {
 				calls := withPatronictl(g, func(*fake.Machine) bool { return false })
 				c.prepare(g)
 				if strings.Contains(g.Read(), "etcd_extra_config") {
-					g.Must(procedure.ReloadConfig{Settings: true})
+					g.Must(rollout.ReloadConfig{Settings: true})
 				}
-				g.Must(procedure.Restart{Since: time.Now()})
+				g.Must(maintenance.Restart{Since: time.Now()})
 				require.Equal(t, c.runs, *calls > 0)
 			})
 		})
@@ -142,7 +145,7 @@ func TestAuthenticationThatOnlyPatroniRejectsIsRolledBack(t *testing.T) {
 		g.GiveClientsLogin("pg")
 		cluster := g.Etcd()
 		withPatronictl(g, func(*fake.Machine) bool { return cluster.Auth })
-		r := g.Refused(g.AsRoot(), procedure.EnableAuth{}, "clients-accepted")
+		r := g.Refused(g.AsRoot(), auth.EnableAuth{}, "clients-accepted")
 		require.Contains(t, r.Found, "with patronictl")
 		require.False(t, cluster.Auth)
 	})
@@ -166,7 +169,7 @@ func supplyCAWithoutKeyUsage(g *fake.Rig) {
 func TestFlawedCAIsNamedBeforeTheFirstChange(t *testing.T) {
 	testenv.Slow(t)
 	const flaw = `the CA "company-ca" in files/pki/ca/next/ca.crt has no keyUsage`
-	trust := procedure.RotateAuthority{Phase: view.Trust}
+	trust := rotation.RotateAuthority{Phase: view.Trust}
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
 		supplyCAWithoutKeyUsage(g)
@@ -192,7 +195,7 @@ func TestFlawedCAIsNamedBeforeTheFirstChange(t *testing.T) {
 		require.Contains(t, op.Transcript(), flaw)
 
 		strictOn = fake.PgHosts[0] // an upgrade between the phases
-		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}, "certificate-strict")
+		r = g.Refusal(g.Operator(), rotation.RotateAuthority{Phase: view.Sign}, "certificate-strict")
 		require.Contains(t, r.Hint.String(), "-ca=abandon")
 		g.RotationPhase(view.Abandon)
 	})
@@ -213,7 +216,7 @@ func TestFlawedSuppliedCertificateIsRefused(t *testing.T) {
 		der, err := x509.CreateCertificate(rand.Reader, like, &issuer, like.PublicKey, key)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(g.PKI().CertPath("etcd-1"), certs.Encode(&x509.Certificate{Raw: der}), 0o644))
-		r := g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, "certificate-strict")
+		r := g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, "certificate-strict")
 		require.Contains(t, r.Found, "files/pki/etcd/etcd-1.crt has no authorityKeyIdentifier")
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 // withPostgresClusters starts three members, and n PostgreSQL clusters of two hosts that need a reload.
@@ -48,7 +48,7 @@ func TestPostgresClustersInParallel(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			clusters := withPostgresClusters(g, n)
 			op := g.Operator()
-			res, err := op.Do(procedure.ReloadConfig{})
+			res, err := op.Do(rollout.ReloadConfig{})
 			require.NoError(g.T, err, op.Transcript())
 			for _, pg := range clusters {
 				require.True(g.T, hasReloaded(g, pg), pg.Name)
@@ -67,10 +67,10 @@ func TestFailureOfOnePostgresCluster(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			clusters := withPostgresClusters(g, len(reloaded))
 			clusters[failing].Upset = func(p *fake.Postgres, _ *fake.Machine) { p.Timeline++ }
-			_, err := g.Operator().Do(procedure.ReloadConfig{})
+			_, err := g.Operator().Do(rollout.ReloadConfig{})
 			require.ErrorContains(g.T, err, "is on timeline")
 			require.False(g.T, hasReloaded(g, clusters[failing]), "its primary is left alone")
-			_, err = g.Operator().Do(procedure.ReloadConfig{})
+			_, err = g.Operator().Do(rollout.ReloadConfig{})
 			require.Error(g.T, err, "a second run goes on with the same cluster")
 			for i, pg := range clusters {
 				if i != failing {

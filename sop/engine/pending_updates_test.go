@@ -9,7 +9,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestPendingUpdatesAreNeverFalse(t *testing.T) {
@@ -19,11 +21,11 @@ func TestPendingUpdatesAreNeverFalse(t *testing.T) {
 		away := g.World.Machines[fake.PgHosts[1]]
 		away.Reach = false
 		pending := g.Operator().Site.StateDir().ReadPendingUpdates
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		require.Empty(g.T, pending(), "a restart changes no endpoint")
 
 		g.Waive = []string{"references-reachable:" + fake.PgHosts[1]}
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, "update-pending", fake.Due(g.Examine())[0].Rule.ID)
 		away.Reach, g.Waive = true, nil
 		require.Equal(g.T, []string{"reloadConfig"}, g.FollowAdvice())
@@ -34,7 +36,7 @@ func TestPendingUpdatesAreNeverFalse(t *testing.T) {
 		require.NoError(g.T, os.Remove(g.Operator().Site.StateDir().PendingUpdatesPath()))
 
 		away.Reach = false
-		g.Must(procedure.DestroyCluster{Clean: new(true), Stamp: fake.StampNow()})
+		g.Must(lifecycle.DestroyCluster{Clean: new(true), Stamp: fake.StampNow()})
 		require.Empty(g.T, pending())
 	})
 }

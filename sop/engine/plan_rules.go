@@ -1,12 +1,10 @@
 package engine
 
 import (
-	"context"
-
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -17,9 +15,19 @@ type planRule struct {
 	after []string // the rules whose result it reads
 	// A rollback has no plan. Either inRollback checks its actions before the first of them, or
 	// notInRollback says why that is not needed.
-	inRollback    func(r rollback, ctx context.Context, v view.View, u undo) (obstacle string, err error)
+	inRollback    RollbackCheck
 	notInRollback string
 }
+
+// A RollbackCheck is the form in which the engine applies a rule to the actions of a rollback.
+type RollbackCheck int
+
+// The checks of a rollback. The zero value is none.
+const (
+	SafeToStart RollbackCheck = iota + 1
+	CertsMayChange
+	NoWritesLost
+)
 
 type planEdit func(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan
 
@@ -45,7 +53,7 @@ func planRules() []planRule {
 		notInRollback: "a rollback only waits for a command, and may be what brings the quorum back",
 	}, {
 		name:          "transfers before peer URLs",
-		apply:         forAnyProcedure(procedure.WithTransfersBeforePeerURLs),
+		apply:         forAnyProcedure(maintenance.WithTransfersBeforePeerURLs),
 		notInRollback: "prepareRestart transfers the leadership before the first action",
 	}, {
 		name:          "quorum",
@@ -117,7 +125,7 @@ func planRules() []planRule {
 		name:       "settings of a start",
 		apply:      forAnyProcedure(guard.WithStartSafeguards),
 		after:      []string{"shared certificates"},
-		inRollback: rollback.whyUnsafeToStart,
+		inRollback: SafeToStart,
 	}, {
 		name:          "endpoints in use",
 		apply:         forAnyProcedure(withEndpointsKept),
@@ -135,12 +143,12 @@ func planRules() []planRule {
 		name:       "certificates",
 		apply:      withCertSafeguards,
 		after:      []string{"shared certificates"},
-		inRollback: rollback.whyCertsStay,
+		inRollback: CertsMayChange,
 	}, {
 		name:       "data",
 		apply:      forAnyProcedure(applyDataRules),
 		after:      []string{"transfers before peer URLs"},
-		inRollback: rollback.whyWritesWouldBeLost,
+		inRollback: NoWritesLost,
 	}, {
 		name:          "stops without answers",
 		apply:         forAnyProcedure(withoutBlindStops),

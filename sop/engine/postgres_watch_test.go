@@ -18,7 +18,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -74,7 +76,7 @@ func TestRollingChangeEndsWhenPostgresChanges(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.WithPostgresOnMembers()
 				setLeaderKey(g.Etcd(), "pg-test-1")
-				name, restart := fake.Hosts[c.member], procedure.Restart{Since: time.Now()}
+				name, restart := fake.Hosts[c.member], maintenance.Restart{Since: time.Now()}
 				idle := fake.Dependent("postgresql.service", "PartOf=etcd.service")
 				idle.Runs = false
 				exporter := fake.Dependent("etcd_exporter.service", requiresEtcd)
@@ -97,7 +99,7 @@ func TestRestartOnAnUntouchedHostIsAWarning(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		op := afterRestartOn(g, fake.Hosts[1], g.World.Machines[fake.PgHosts[1]].RestartPostgres)
-		ending, err := endingOf(op, procedure.Restart{Since: time.Now()})
+		ending, err := endingOf(op, maintenance.Restart{Since: time.Now()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, ending, "Warning: the replica of pg-test on "+fake.PgHosts[1]+" has restarted")
 		require.Contains(g.T, ending, "Safe to walk away")
@@ -109,7 +111,7 @@ func TestRestartOfASilentPatroniIsNoticed(t *testing.T) {
 		g.WithPostgresOnMembers()
 		silent := g.World.Machines[fake.Hosts[1]].Patroni
 		silent.Silent = true
-		_, err := afterRestartOn(g, fake.Hosts[1], func() { silent.Restarts++ }).Do(procedure.Restart{Since: time.Now()})
+		_, err := afterRestartOn(g, fake.Hosts[1], func() { silent.Restarts++ }).Do(maintenance.Restart{Since: time.Now()})
 		require.ErrorContains(g.T, err, "and so may have its PostgreSQL")
 	})
 }
@@ -119,7 +121,7 @@ func TestComparisonDoesNotEndARepair(t *testing.T) {
 		g.WithPostgresOnMembers()
 		g.StopEtcd(fake.Hosts[0])
 		op := afterRestartOn(g, fake.Hosts[0], g.World.Machines[fake.Hosts[0]].RestartPostgres)
-		ending, err := endingOf(op, procedure.RepairMember{Hosts: fake.Hosts[:1], Since: time.Now()})
+		ending, err := endingOf(op, membership.RepairMember{Hosts: fake.Hosts[:1], Since: time.Now()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, ending, "Warning: the primary of pg-test")
 	})
@@ -132,11 +134,11 @@ func TestDefragIsRefusedIfItTakesTheVIPDown(t *testing.T) {
 		g.Waste(500<<20, fake.Hosts[:3]...)
 		primary := g.World.Machines[fake.Hosts[0]]
 		primary.Programs[config.VIPManagerBin] = "5.2.0"
-		g.Refusal(g.Operator(), procedure.Defragment{}, "vip-stays-up")
+		g.Refusal(g.Operator(), maintenance.Defragment{}, "vip-stays-up")
 		_, status := g.Status(g.Operator())
 		require.Contains(g.T, status, "vip-manager 5.2.0 is newer than 5.1")
 		primary.Programs[config.VIPManagerBin] = "5.0.0"
-		g.Must(procedure.Defragment{})
+		g.Must(maintenance.Defragment{})
 	})
 }
 
@@ -154,12 +156,12 @@ func TestStopClusterWatchesTheVIP(t *testing.T) {
 			primary := g.World.Machines[fake.Hosts[0]]
 			primary.Programs[config.VIPManagerBin] = c.version
 			op := afterStep(g, plan.StepStop, primary.Name, func() { primary.Addrs[fake.VIP] = !c.isLost })
-			pl, v, err := op.Runner.Explain(g.T.Context(), procedure.StopCluster{})
+			pl, v, err := op.Runner.Explain(g.T.Context(), lifecycle.StopCluster{})
 			require.NoError(g.T, err)
 			require.Equal(g.T, !c.isAtRisk, strings.Contains(pl.Text(v), "stop the leader"), c)
 			require.Equal(g.T, c.isAtRisk, strings.Contains(pl.Text(v), "the VIP of pg-test can go down"), c)
 
-			ending, err := endingOf(op, procedure.StopCluster{})
+			ending, err := endingOf(op, lifecycle.StopCluster{})
 			require.NoError(g.T, err)
 			require.Equal(g.T, c.isLost, strings.Contains(ending, "the VIP "+fake.VIP+" of pg-test is down"), ending)
 			require.Equal(g.T, c.isLost, strings.Contains(ending, "NOT safe"), ending)
@@ -187,7 +189,7 @@ func TestWaiverExcusesOnlyTheFailoverOfItsOwnCluster(t *testing.T) {
 			g.World.Machines[fake.Hosts[0]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd))
 			g.Waive = []string{safeguard.DependentUnits}
 			op := afterRestartOn(g, fake.Hosts[0], func() { failing.Leader = next })
-			_, err := op.Do(procedure.Restart{Since: time.Now()})
+			_, err := op.Do(maintenance.Restart{Since: time.Now()})
 			require.Equal(g.T, ownFailsOver, err == nil, "%v", err)
 		})
 	}
@@ -234,7 +236,7 @@ func TestRollingChangeWatchesAClusterWithoutAPrimary(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithPostgresOnMembers().Leader = "elsewhere"
 		m := g.World.Machines[fake.Hosts[1]]
-		_, err := afterRestartOn(g, m.Name, m.RestartPostgres).Do(procedure.Restart{Since: time.Now()})
+		_, err := afterRestartOn(g, m.Name, m.RestartPostgres).Do(maintenance.Restart{Since: time.Now()})
 		require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
 	})
 }
@@ -249,7 +251,7 @@ func TestAnEarlierStopDoesNotEndTheComparison(t *testing.T) {
 		record := view.Fence{By: "restart", Stopped: true, Units: []string{config.PatroniUnit}}.Record()
 		held.Lay(view.FenceRecordPath(config.PatroniUnit), "root", "root", 0o644, string(record))
 		op := afterRestartOn(g, fake.Hosts[0], g.World.Machines[fake.Hosts[0]].RestartPostgres)
-		result, err := op.Do(procedure.Restart{Since: time.Now()})
+		result, err := op.Do(maintenance.Restart{Since: time.Now()})
 		require.True(g.T, result.View.ReadsPostgresData)
 		require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
 	})

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -22,7 +23,7 @@ func TestPreflightPredictsTheRun(t *testing.T) {
 		g.StopEtcd(fake.Hosts[2])
 		g.Settle()
 		before := g.Fingerprint()
-		add, remove := procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
+		add, remove := membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
 
 		_, err := g.Operator().Runner.Preflight(g.T.Context(), add)
 		var predicted *plan.Refusal
@@ -42,9 +43,9 @@ func TestPreflightSeesTheLock(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Settle()
-		kill, _ := g.Hold(g.Other(), procedure.AddMember{Host: fake.Hosts[3]})
+		kill, _ := g.Hold(g.Other(), membership.AddMember{Host: fake.Hosts[3]})
 		defer kill()
-		_, err := g.Operator().Runner.Preflight(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := g.Operator().Runner.Preflight(g.T.Context(), membership.AddMember{Host: fake.Hosts[3]})
 		var refusal *plan.Refusal
 		require.ErrorAs(g.T, err, &refusal)
 		require.Equal(g.T, "lock", refusal.Safeguard)
@@ -58,7 +59,7 @@ func TestDeadNewMemberFailsTheRun(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Settle()
-		p, op := procedure.AddMember{Host: fake.Hosts[3]}, g.Operator()
+		p, op := membership.AddMember{Host: fake.Hosts[3]}, g.Operator()
 		op.Runner.Point = func(at engine.Point) {
 			if at.StepID == plan.StepRemoveDropIn && at.State == journal.Began {
 				g.StopEtcd(p.Host)
@@ -70,7 +71,7 @@ func TestDeadNewMemberFailsTheRun(t *testing.T) {
 		_, err = g.Operator().Do(p)
 		require.Error(g.T, err)
 
-		g.Must(procedure.StartMember{Hosts: []string{p.Host}})
+		g.Must(maintenance.StartMember{Hosts: []string{p.Host}})
 		g.Settle()
 		g.NothingToDo(p)
 	})

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestProtectionMovesWithTheCluster(t *testing.T) {
@@ -20,7 +21,7 @@ func TestProtectionMovesWithTheCluster(t *testing.T) {
 		g.UpWith()
 		g.AskOf(fake.Hosts[0], "etcd_safeguard: true")
 		g.Must(fake.To(2))
-		g.Refusal(g.Operator(), procedure.DestroyCluster{}, safeguard.EtcdSafeguard)
+		g.Refusal(g.Operator(), lifecycle.DestroyCluster{}, safeguard.EtcdSafeguard)
 	})
 }
 
@@ -29,7 +30,7 @@ func TestLostProtectionIsRefused(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		remove := procedure.RemoveMember{Host: fake.Hosts[0]}
+		remove := membership.RemoveMember{Host: fake.Hosts[0]}
 		for _, c := range []struct {
 			name            string
 			all, old, fresh string // the variables of all hosts, of the one that leaves and of the new one
@@ -39,7 +40,7 @@ func TestLostProtectionIsRefused(t *testing.T) {
 		}{
 			{name: "the only protected host is removed", old: "etcd_safeguard: true", procedure: remove, lost: "etcd_safeguard: true"},
 			{name: "so is the only one that may not be cleaned", old: "etcd_clean: no", procedure: remove, lost: "etcd_clean: false"},
-			{name: "another host is removed", old: "etcd_safeguard: true", procedure: procedure.RemoveMember{Host: fake.Hosts[1]}},
+			{name: "another host is removed", old: "etcd_safeguard: true", procedure: membership.RemoveMember{Host: fake.Hosts[1]}},
 			{name: "the group is protected", all: "etcd_safeguard: true", procedure: remove},
 			{name: "nothing is protected", old: "etcd_safeguard: false", procedure: remove},
 			{name: "etcdrill writes the new entry", all: "etcd_safeguard: false", old: "etcd_safeguard: true", procedure: fake.Replace(1, 4)},

@@ -24,11 +24,16 @@ type undo struct {
 
 // whyRulesForbid returns the first objection of the planRules to a rollback, or "".
 func (r rollback) whyRulesForbid(ctx context.Context, v view.View, u undo) (string, error) {
+	checks := map[RollbackCheck]func(context.Context, view.View, undo) (obstacle string, err error){
+		SafeToStart:    r.whyUnsafeToStart,
+		CertsMayChange: r.whyCertsStay,
+		NoWritesLost:   r.whyWritesWouldBeLost,
+	}
 	for _, rule := range planRules() {
-		if rule.inRollback == nil {
+		if rule.inRollback == 0 {
 			continue
 		}
-		if obstacle, err := rule.inRollback(r, ctx, v, u); err != nil || obstacle != "" {
+		if obstacle, err := checks[rule.inRollback](ctx, v, u); err != nil || obstacle != "" {
 			return obstacle, err
 		}
 	}

@@ -21,7 +21,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -235,13 +237,13 @@ func TestRestartRollsBackTheSettingsOfAnEarlierRun(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		before := configurations(g)
 		wantSetting(g, noGateway)
-		g.Must(procedure.ReloadConfig{Settings: true})
+		g.Must(rollout.ReloadConfig{Settings: true})
 		info, err := os.Stat(rollbackRecord(g))
 		require.NoError(t, err)
 		require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 
 		op := g.Operator()
-		r := g.Refused(op, procedure.Restart{Since: time.Now()}, "clients-accepted")
+		r := g.Refused(op, maintenance.Restart{Since: time.Now()}, "clients-accepted")
 		require.NotContains(t, op.Transcript(), "cannot roll")
 		require.Contains(t, r.Found, "The files on "+fake.Hosts[1]+", "+fake.Hosts[2]+" are changed too")
 		require.Equal(t, before[0], configurations(g)[0])
@@ -254,7 +256,7 @@ func TestEditByHandHasNoRollback(t *testing.T) {
 		g.Lead(fake.Hosts[2])
 		time.Sleep(2 * time.Second)
 		warnings := func() string {
-			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.Restart{Since: time.Now()})
+			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), maintenance.Restart{Since: time.Now()})
 			require.NoError(t, err)
 			return strings.Join(pl.WarningTexts(), "\n")
 		}
@@ -263,7 +265,7 @@ func TestEditByHandHasNoRollback(t *testing.T) {
 		require.NoError(t, m.Write(host.WriteFile{Path: config.ConfPath, Content: []byte(m.Text(config.ConfPath) + noGateway), Owner: "etcd", Group: "etcd", Mode: 0o644}))
 		require.Contains(t, warnings(), "cannot roll that change back")
 		sent := len(g.World.Sent)
-		require.Contains(t, g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "clients-accepted").Found, "not rolled back")
+		require.Contains(t, g.Refused(g.Operator(), maintenance.Restart{Since: time.Now()}, "clients-accepted").Found, "not rolled back")
 		require.Equal(t, fake.Hosts[:1], restartsSince(g, sent))
 	})
 }
@@ -274,7 +276,7 @@ func TestLockoutDoesNotSpreadByReruns(t *testing.T) {
 		g.Lead(fake.Hosts[2])
 		time.Sleep(2 * time.Second)
 		g.AddSettings(strings.TrimSpace(noGateway), fake.Hosts[:3]...)
-		restart, sent := procedure.Restart{Since: time.Now()}, len(g.World.Sent)
+		restart, sent := maintenance.Restart{Since: time.Now()}, len(g.World.Sent)
 		g.Refused(g.Operator(), restart, "clients-accepted")
 		require.Contains(t, g.Refused(g.Operator(), restart, "clients-accepted").Found, "an earlier change on this member")
 		require.Equal(t, fake.Hosts[:1], restartsSince(g, sent))
@@ -283,7 +285,7 @@ func TestLockoutDoesNotSpreadByReruns(t *testing.T) {
 			g.World.Machines[h].Replace(config.ConfPath, noGateway, "")
 		}
 		time.Sleep(2 * time.Second)
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		require.NoFileExists(t, rollbackRecord(g))
 	})
 }
@@ -334,7 +336,7 @@ func TestRollbackDoesNotBringBackForceNewCluster(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		g.AddSettings("force-new-cluster: true", fake.Hosts[0])
 		wantSetting(g, noGateway)
-		r := g.Refused(g.Operator(), procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, "clients-accepted")
+		r := g.Refused(g.Operator(), rollout.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, "clients-accepted")
 		require.Contains(t, r.Found, "the earlier files are not safe to start with")
 		require.NotContains(t, configurations(g)[0], "force-new-cluster: true")
 	})
@@ -359,14 +361,14 @@ func TestRollbackKeepsAnUpdateOfTheMemberList(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		wantSetting(g, noGateway)
-		g.Must(procedure.ReloadConfig{Settings: true})
+		g.Must(rollout.ReloadConfig{Settings: true})
 		g.Lead(fake.Hosts[1])
 		time.Sleep(2 * plan.HealthInterval)
 		g.Waive = []string{"spare"}
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		require.NotContains(t, g.Content(fake.Hosts[0], config.ConfPath), fake.Hosts[2])
 
-		r := g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "clients-accepted")
+		r := g.Refused(g.Operator(), maintenance.Restart{Since: time.Now()}, "clients-accepted")
 		require.Contains(t, r.Found, "rolled back on "+fake.Hosts[0])
 		require.NotContains(t, g.Content(fake.Hosts[0], config.ConfPath), "enable-grpc-gateway: false")
 		require.NotContains(t, g.Content(fake.Hosts[0], config.ConfPath), fake.Hosts[2])
@@ -386,7 +388,7 @@ func TestOldBinaryIsPutBackOnlyIfItTakesTheData(t *testing.T) {
 				}
 				return ""
 			}
-			require.Contains(t, g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns").Found, said)
+			require.Contains(t, g.Refused(g.Operator(), maintenance.Upgrade{Version: "3.7.3"}, "member-returns").Found, said)
 			require.Equal(t, want, g.World.Machines[fake.Hosts[0]].Version)
 		})
 	}

@@ -29,7 +29,7 @@ func TestRulesComeAfterThoseTheyNeed(t *testing.T) {
 	}
 	for _, rule := range planRules() {
 		row(rule.name, rule.after)
-		require.Equal(t, rule.inRollback == nil, rule.notInRollback != "", "%q applies to a rollback, or says why not", rule.name)
+		require.Equal(t, rule.inRollback == 0, rule.notInRollback != "", "%q applies to a rollback, or says why not", rule.name)
 	}
 	earlier = nil
 	for _, rule := range (&run{}).actionRules(view.Scope{}) {

@@ -20,14 +20,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // Without confirmation nothing is changed.
 func TestConsentIsNeeded(t *testing.T) {
-	for _, p := range []plan.Procedure{procedure.DestroyCluster{Stamp: "20260101T000000Z"}, procedure.PurgeCluster{}} {
+	for _, p := range []plan.Procedure{lifecycle.DestroyCluster{Stamp: "20260101T000000Z"}, lifecycle.PurgeCluster{}} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			op := g.Operator()
@@ -76,7 +80,7 @@ func TestJournalIsTruthful(t *testing.T) {
 			}
 			return fake.Fault{}
 		}
-		p := procedure.AddMember{Host: fake.Hosts[3]}
+		p := membership.AddMember{Host: fake.Hosts[3]}
 		_, err := op.Do(p)
 		require.NoError(g.T, err)
 		require.Empty(g.T, untold)
@@ -102,7 +106,7 @@ func TestJournalIsTruthful(t *testing.T) {
 			return nil
 		})
 		from := len(g.World.Sent)
-		_, err = op.Runner.Do(context.Background(), procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		_, err = op.Runner.Do(context.Background(), membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		require.ErrorIs(g.T, err, full)
 		for _, s := range g.World.Sent[from:] {
 			require.True(g.T, strings.HasPrefix(s, "grant") || strings.HasPrefix(s, "put") || strings.HasPrefix(s, "delete") || strings.HasPrefix(s, "revoke"), s)
@@ -126,7 +130,7 @@ func TestPostponed(t *testing.T) {
 			return fake.Fault{}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Len(g.T, times, 3)
 		for i := range times[1:] {
@@ -142,7 +146,7 @@ func TestPostponed(t *testing.T) {
 			}
 			return fake.Fault{}
 		}
-		_, err = g.Operator().Do(procedure.AddMember{Host: fake.Hosts[4]})
+		_, err = g.Operator().Do(membership.AddMember{Host: fake.Hosts[4]})
 		require.ErrorIs(g.T, err, rpctypes.ErrUnhealthy)
 		require.Len(g.T, times, 1+engine.MaxPostponedRetries)
 		require.Greater(g.T, times[len(times)-1].Sub(times[0]), 2*plan.HealthInterval, "whoever was only started now had the time that etcd wants")
@@ -163,7 +167,7 @@ func TestInterruptedWhilePostponed(t *testing.T) {
 			interrupt()
 			return fake.Fault{Err: rpctypes.ErrUnhealthy}
 		}
-		res, err := g.Operator().DoCtx(ctx, procedure.AddMember{Host: fake.Hosts[3]})
+		res, err := g.Operator().DoCtx(ctx, membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, 130, output.ExitStatus(err, res.Changed), "%v", err)
 	})
 }
@@ -180,7 +184,7 @@ func TestRejected(t *testing.T) {
 			}
 			return fake.Fault{}
 		}
-		_, err := g.Operator().Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := g.Operator().Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, rpctypes.ErrTooManyLearners)
 		require.ErrorContains(g.T, err, "another learner has not been promoted")
 		require.Equal(g.T, 1, n)
@@ -192,9 +196,9 @@ func TestRejected(t *testing.T) {
 func TestAnswersLost(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	add := func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[4]} }
+	add := func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[4]} }
 	remove := func(*fake.Rig) plan.Procedure {
-		return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+		return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 	}
 	for what, p := range map[string]func(*fake.Rig) plan.Procedure{"add": add, "promote": add, "remove": remove, "move": remove} {
 		t.Run(what, func(t *testing.T) {
@@ -260,7 +264,7 @@ func TestHostAnswersLost(t *testing.T) {
 			}
 			return fake.Fault{}
 		}
-		p := procedure.AddMember{Host: fake.Hosts[3]}
+		p := membership.AddMember{Host: fake.Hosts[3]}
 		whole.Must(p)
 		whole.Settle()
 		want := whole.Dump()
@@ -291,7 +295,7 @@ func TestInterrupted(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		points := g.Clone(filepath.Join(fake.TempDir(g.T), "whole")).Count(procedure.AddMember{Host: fake.Hosts[3]})
+		points := g.Clone(filepath.Join(fake.TempDir(g.T), "whole")).Count(membership.AddMember{Host: fake.Hosts[3]})
 		for _, n := range fake.SweepPoints(g, points) {
 			cut := g.Clone(filepath.Join(fake.TempDir(g.T), fmt.Sprint(n)))
 			ctx, stop := context.WithCancel(context.Background())
@@ -311,7 +315,7 @@ func TestInterrupted(t *testing.T) {
 					stop()
 				}
 			}
-			_, err := op.DoCtx(ctx, procedure.AddMember{Host: fake.Hosts[3]})
+			_, err := op.DoCtx(ctx, membership.AddMember{Host: fake.Hosts[3]})
 			const lanes, acts = 4, 2      // parallel hosts in the last stage; actions on each
 			if n <= points-4*lanes*acts { // a later interrupt has nothing left to stop
 				require.ErrorIs(g.T, err, context.Canceled, "%+v", at)
@@ -346,7 +350,7 @@ func TestExpect(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		p := procedure.AddMember{Host: fake.Hosts[3]}
+		p := membership.AddMember{Host: fake.Hosts[3]}
 		plan, v, err := g.Operator().Runner.Explain(context.Background(), p)
 		require.NoError(g.T, err)
 		before := g.Fingerprint()
@@ -402,8 +406,8 @@ func TestExplainChangesNothing(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		for _, p := range []plan.Procedure{
-			procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[2], Stamp: "20260101T000000Z"}, procedure.Restart{Since: time.Now()}, procedure.ReloadConfig{},
-			procedure.DestroyCluster{Stamp: "20260101T000000Z"}, procedure.PurgeCluster{}, g.Create(), procedure.InstallClientEnv{},
+			membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[2], Stamp: "20260101T000000Z"}, maintenance.Restart{Since: time.Now()}, rollout.ReloadConfig{},
+			lifecycle.DestroyCluster{Stamp: "20260101T000000Z"}, lifecycle.PurgeCluster{}, g.Create(), auth.InstallClientEnv{},
 		} {
 			before := g.Fingerprint()
 			_, _, err := g.Operator().Runner.Explain(context.Background(), p)
@@ -420,7 +424,7 @@ func TestConsentWithAHostThatIsOff(t *testing.T) {
 		g.World.Machines[fake.Hosts[2]].PowerOff()
 		op := g.Operator()
 		op.Runner.Waive = []string{"unreachable"}
-		_, err := op.Do(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		_, err := op.Do(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		require.NoError(t, err, op.Transcript())
 		require.Len(t, op.Consent, 1)
 		require.Contains(t, strings.Join(op.Consent[0].Lines(), "\n"), fake.Hosts[2]+" (unreachable: its data is not touched)")
@@ -442,7 +446,7 @@ func TestHostAwayForAMoment(t *testing.T) {
 			defer g.World.Mu.Unlock()
 			awayFor(g.World.Machines[fake.Hosts[3]], 20*time.Second)
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, 1, away)
 	})
@@ -487,28 +491,28 @@ func TestInventoryWithoutThoseWhoServe(t *testing.T) {
 		g.World.Machines[fake.Hosts[0]].Kill()
 		time.Sleep(2 * time.Second)
 		g.Write(fake.InventoryText(1, "", ""))
-		for _, p := range []plan.Procedure{g.Create(), procedure.DestroyCluster{Stamp: fake.StampNow()}, procedure.PurgeCluster{}} {
+		for _, p := range []plan.Procedure{g.Create(), lifecycle.DestroyCluster{Stamp: fake.StampNow()}, lifecycle.PurgeCluster{}} {
 			r := g.Refusal(g.Operator(), p, "absent-peers")
 			require.Contains(g.T, r.Found, fake.Hosts[1]+", "+fake.Hosts[2])
 			require.NotEmpty(g.T, r.Risk)
 		}
-		g.Refusal(g.Operator(), procedure.PurgeHost{Host: fake.Hosts[0]}, "no-member")
+		g.Refusal(g.Operator(), lifecycle.PurgeHost{Host: fake.Hosts[0]}, "no-member")
 		g.Write(whole)
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 	})
 }
 
 func TestDamagedJournalIsReportedAndReadOn(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		files, err := filepath.Glob(filepath.Join(g.Dir, ".etcdrill/runs/*-removeMember/journal.jsonl"))
 		require.NoError(t, err)
 		text, err := os.ReadFile(files[0])
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(files[0], bytes.Replace(text, []byte("\n{"), []byte("\n?"), 1), 0o600))
 
-		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.Restart{Since: time.Now()})
+		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), maintenance.Restart{Since: time.Now()})
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(pl.WarningTexts(), "\n"), files[0]+": line 2 of the journal is damaged")
 		require.Contains(t, v.Admin.Removed, fake.Hosts[3])

@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -22,7 +23,7 @@ import (
 func TestHostsAreObservedAgainAfterASafeguardHasWaited(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.Restart{Since: time.Now()}) // the voters have not been connected for long enough
+		g.Must(maintenance.Restart{Since: time.Now()}) // the voters have not been connected for long enough
 		op, waited := g.Operator(), false
 		op.On = func(r journal.Record) {
 			if r.State == journal.Waiting && r.Safeguard != "" && !waited {
@@ -30,7 +31,7 @@ func TestHostsAreObservedAgainAfterASafeguardHasWaited(t *testing.T) {
 				g.PutFile(fake.Hosts[3], "/data/etcd/precious", "x")
 			}
 		}
-		g.Refused(op, procedure.AddMember{Host: fake.Hosts[3]}, "blank-host")
+		g.Refused(op, membership.AddMember{Host: fake.Hosts[3]}, "blank-host")
 		require.True(t, waited, op.Transcript())
 		require.Equal(t, fake.VotersText(1, 2, 3), g.Roles(), "no learner is added")
 	})
@@ -99,7 +100,7 @@ func TestRestartIsRefusedWhilePatroniCannotReadItsKey(t *testing.T) {
 		p, err := config.ParsePatroni([]byte(m.Text(config.PatroniPath)))
 		require.NoError(g.T, err)
 		m.Lay(p.Key, "root", "root", 0o600, "key")
-		restart := procedure.Restart{Since: time.Now()}
+		restart := maintenance.Restart{Since: time.Now()}
 		r := g.Refusal(g.Operator(), restart, "clients-accepted")
 		require.Contains(g.T, r.Found, "the user postgres cannot read")
 		require.False(g.T, r.Changed)

@@ -22,7 +22,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -71,7 +72,7 @@ func TestSnapshotRecordsItsProgress(t *testing.T) {
 		g.UpWith()
 		op := g.Operator()
 		withSlowDonors(op, false)
-		_, err := op.Do(procedure.Snapshot{File: g.File(), Since: time.Now()})
+		_, err := op.Do(backup.Snapshot{File: g.File(), Since: time.Now()})
 		require.NoError(g.T, err)
 		var progress []string
 		for _, r := range op.Records {
@@ -118,7 +119,7 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 						checked++
 					}
 				}
-				_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+				_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 				require.NoError(g.T, err)
 				require.NotZero(g.T, checked)
 				require.Equal(g.T, c.downloads, downloads.Load())
@@ -141,7 +142,7 @@ func TestRunThatStopsEarlyLeavesNoDownload(t *testing.T) {
 				interrupt()
 			}
 		}
-		_, err := op.DoCtx(ctx, procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		_, err := op.DoCtx(ctx, membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		require.ErrorIs(g.T, err, context.Canceled)
 		require.Empty(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"))
 	})

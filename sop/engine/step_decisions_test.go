@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -304,7 +304,7 @@ func TestAbandonedRestoreIsForgotten(t *testing.T) {
 		return len(statedir.GlobIn(r.observer.State, "restor*")) == 0
 	}
 	require.True(t, isForgotten(stubProcedure{}, Voters(3)), "the old cluster serves again")
-	require.False(t, isForgotten(procedure.Restore{}, Voters(3)), "a restore continues it")
+	require.False(t, isForgotten(backup.Restore{}, Voters(3)), "a restore continues it")
 	require.False(t, isForgotten(stubProcedure{}, Voters(3).Unconfirmed()), "the old cluster has no quorum")
 	require.False(t, isForgotten(stubProcedure{}, Voters(3).Set("initial-cluster-token", begun.Token, C)), "a host has the new cluster")
 }

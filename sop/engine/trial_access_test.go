@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 // A directive excuses only a file to which it may give access, and the plan then names it.
@@ -33,7 +33,7 @@ func TestDirectivesAndAnUnreadableKey(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.UpWith()
 				time.Sleep(2 * time.Second)
-				name, restart := fake.Hosts[1], procedure.Restart{Since: time.Now()}
+				name, restart := fake.Hosts[1], maintenance.Restart{Since: time.Now()}
 				g.PutFile(name, fake.TestDropIn, "[Service]\n"+c.unit+"\n")
 				g.OnHost(name, host.Systemctl{Verb: host.DaemonReload})
 				require.Empty(t, g.Examine().RestartCheckOf(name).Unchecked, "the user can open every file")

@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 // A trialCounter counts the trials in which etcd serves.
@@ -36,7 +37,7 @@ func TestOnlyOtherEditsThanTheMemberListAreTried(t *testing.T) {
 		g.UpWith()
 		time.Sleep(plan.HealthInterval)
 		g.AddSettings("log-level: warn", fake.Hosts[0])
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		time.Sleep(plan.HealthInterval)
 		g.AddSettings("log-level: warn", fake.Hosts[1])
 
@@ -48,7 +49,7 @@ func TestOnlyOtherEditsThanTheMemberListAreTried(t *testing.T) {
 			trials[spec.Name] = &atomic.Int32{}
 			return trialCounter{h, trials[spec.Name]}, err
 		}
-		_, err := op.Do(procedure.Restart{Since: time.Now()})
+		_, err := op.Do(maintenance.Restart{Since: time.Now()})
 		require.NoError(t, err, op.Transcript())
 		for i, want := range []int32{1, 1, 0, 0} {
 			require.Equal(t, want, trials[fake.Hosts[i]].Load(), fake.Hosts[i])

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 // failsLate makes etcd exit at a setting only after it has parsed its configuration.
@@ -35,11 +36,11 @@ func TestFailedTrialStopsNoMember(t *testing.T) {
 		}, true},
 		"settings without a restart": {func(g *fake.Rig) string {
 			wantSetting(g, fatal)
-			return g.Refused(g.Operator(), procedure.ReloadConfig{Settings: true}, "settings-readable").Found
+			return g.Refused(g.Operator(), rollout.ReloadConfig{Settings: true}, "settings-readable").Found
 		}, true},
 		"an edit by hand": {func(g *fake.Rig) string {
 			g.AddSettings(strings.TrimSpace(fatal), fake.Hosts[0])
-			return g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable").Found
+			return g.Refused(g.Operator(), maintenance.Restart{Since: time.Now()}, "settings-readable").Found
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,7 +82,7 @@ func TestAnotherMinorVersionIsTriedOnTheData(t *testing.T) {
 				return said
 			}
 			sent := len(g.World.Sent)
-			r := g.Refused(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "takes-data")
+			r := g.Refused(g.Operator(), maintenance.Upgrade{Version: "3.6.16"}, "takes-data")
 			require.Contains(t, r.Found, said)
 			require.Contains(t, r.Hint.String(), "delete the v2 keys")
 			require.Empty(t, restartsSince(g, sent))
@@ -90,7 +91,7 @@ func TestAnotherMinorVersionIsTriedOnTheData(t *testing.T) {
 			}
 
 			copies, said = 0, ""
-			g.Must(procedure.Upgrade{Version: "3.6.16"})
+			g.Must(maintenance.Upgrade{Version: "3.6.16"})
 			require.Equal(t, 3, copies, "one copy of each member's data")
 		})
 	}
@@ -108,7 +109,7 @@ func TestDamagedCopyIsNoReasonToRefuse(t *testing.T) {
 			return "panic: freepages: failed to get all reachable pages"
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.Upgrade{Version: "3.7.3"})
+		_, err := op.Do(maintenance.Upgrade{Version: "3.7.3"})
 		require.NoError(t, err)
 		require.Contains(t, op.Transcript(), "it is not known whether etcd 3.7.3 starts on "+fake.Hosts[0])
 	})

@@ -8,7 +8,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestAnUnsupportedEtcdIsRepairedAndNotChanged(t *testing.T) {
@@ -18,9 +19,9 @@ func TestAnUnsupportedEtcdIsRepairedAndNotChanged(t *testing.T) {
 			g.Lie(name, func(r *pb.StatusResponse) { r.Version, r.RaftAppliedIndex = "3.3.25", 0 })
 		}
 		for _, p := range []plan.Procedure{
-			procedure.AddMember{Host: fake.Hosts[3]},
-			procedure.RemoveMember{Host: fake.Hosts[2]},
-			procedure.ReplaceMember{Old: fake.Hosts[2], New: fake.Hosts[3]},
+			membership.AddMember{Host: fake.Hosts[3]},
+			membership.RemoveMember{Host: fake.Hosts[2]},
+			membership.ReplaceMember{Old: fake.Hosts[2], New: fake.Hosts[3]},
 		} {
 			g.Refusal(g.Operator(), p, "supported-version")
 		}
@@ -30,6 +31,6 @@ func TestAnUnsupportedEtcdIsRepairedAndNotChanged(t *testing.T) {
 		}
 		g.Must(g.Snapshot())
 		g.StopEtcd(fake.Hosts[:2]...)
-		g.Must(procedure.StartMember{Hosts: fake.Hosts[:2]})
+		g.Must(maintenance.StartMember{Hosts: fake.Hosts[:2]})
 	})
 }

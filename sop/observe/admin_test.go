@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 )
@@ -24,7 +25,7 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Now()
 	began := now.Add(-time.Minute)
-	for i, p := range []plan.Procedure{procedure.MoveLeadership{From: fake.Hosts[0]}, procedure.Restart{}, procedure.RemoveMember{Host: fake.Hosts[1]}} {
+	for i, p := range []plan.Procedure{maintenance.MoveLeadership{From: fake.Hosts[0]}, maintenance.Restart{}, membership.RemoveMember{Host: fake.Hosts[1]}} {
 		s := (&observe.Site{State: dir, Group: "b", Now: func() time.Time { return began }}).Observer()
 		file, err := s.StateDir().BeginRun(journal.RunName(began.Add(time.Duration(i)), p, plan.TraitsOf(p).Subjects))
 		require.NoError(t, err)
@@ -35,7 +36,7 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	}
 	for group, own := range map[string]bool{"a": false, "b": true} {
 		s := (&observe.Site{State: dir, Group: group, Now: time.Now}).Observer()
-		_, moved := procedure.InterruptedMove(s.StateDir().HistoryOf("moveLeader"), now)
+		_, moved := maintenance.InterruptedMove(s.StateDir().HistoryOf("moveLeader"), now)
 		require.Equal(t, own, moved)
 		_, restarted := s.StateDir().HistoryOf("restart").InterruptedAt("restart", now)
 		require.Equal(t, own, restarted)
@@ -48,7 +49,7 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(name, []byte(strings.Replace(string(text), `"group":"b",`, "", 1)), 0o600))
 	}
-	_, moved := procedure.InterruptedMove(statedir.Dir{Path: dir, Group: "a"}.HistoryOf("moveLeader"), now)
+	_, moved := maintenance.InterruptedMove(statedir.Dir{Path: dir, Group: "a"}.HistoryOf("moveLeader"), now)
 	require.True(t, moved)
 }
 

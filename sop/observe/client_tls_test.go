@@ -24,7 +24,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -93,7 +93,7 @@ func TestCertificatesFromElsewhere(t *testing.T) {
 		e := takeKey(g)
 		dir := pki.DirAt(g.Dir + "/files/pki")
 
-		p, v, err := g.Operator().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
+		p, v, err := g.Operator().Runner.Explain(context.Background(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Len(g.T, p.Objections(v), 1)
 		require.NotContains(g.T, p.Text(v), "issue the certificate")
@@ -103,7 +103,7 @@ func TestCertificatesFromElsewhere(t *testing.T) {
 			g.T.Helper()
 			op := g.Operator()
 			sent := len(g.World.Sent)
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 			var r *plan.Refusal
 			require.ErrorAs(g.T, err, &r, op.Transcript())
 			require.Equal(g.T, "certificate-given", r.Safeguard)
@@ -142,7 +142,7 @@ func TestCertificatesFromElsewhere(t *testing.T) {
 		refused("private key does not match public key")
 		require.NoError(g.T, os.WriteFile(dir.KeyPath("etcd-4"), key, 0o600))
 
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 		given, err := os.ReadFile(dir.CertPath("etcd-4"))
 		require.NoError(g.T, err)
@@ -188,7 +188,7 @@ func TestKeyOfAnotherCertificate(t *testing.T) {
 			}
 		}
 		g.Write(fake.InventoryText(4, "", ""))
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		p, err := dir.LoadPair("etcd-4")
 		require.NoError(g.T, err)
 		require.NoError(g.T, p.Matches())

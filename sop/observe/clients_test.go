@@ -16,7 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -102,7 +103,7 @@ func TestClientsFoundByProcess(t *testing.T) {
 		g.UpWith()
 		g.Postgres("main", "10.10.10.99", primary, replica)
 		g.Settle()
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.ReloadConfig{VIPs: true, Since: time.Now()}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, rollout.ReloadConfig{VIPs: true, Since: time.Now()}} {
 			op := g.Operator()
 			plain := op.Site.Hosts
 			op.Site.Hosts = func(spec inventory.Host) (host.Host, error) {
@@ -132,24 +133,24 @@ func TestClientsFoundOnAFormerHost(t *testing.T) {
 		}
 		require.Empty(t, severitiesOf(g, "endpoints-outdated"))
 		g.Waive = []string{"spare"}
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		g.Waive = nil
 		require.NotContains(t, g.Read(), fake.Hosts[0])
 		g.Settle()
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		requirePatroniLists(g, fake.Hosts[0], config.PatroniPath, fake.Hosts[1:4]...)
 		requirePatroniLists(g, fake.Hosts[1], config.PatroniPath, fake.Hosts[1])
 
 		g.World.Machines[fake.Hosts[0]].Reach = false
 		g.Settle()
-		require.Contains(t, strings.Join(g.Must(procedure.AddMember{Host: fake.Hosts[4]}).Plan.WarningTexts(), "\n"), fake.Hosts[0]+" has left the inventory")
+		require.Contains(t, strings.Join(g.Must(membership.AddMember{Host: fake.Hosts[4]}).Plan.WarningTexts(), "\n"), fake.Hosts[0]+" has left the inventory")
 		require.Equal(t, []advice.Severity{advice.SeverityInfo}, severitiesOf(g, "former-host-unreachable"))
 		g.World.Machines[fake.Hosts[0]].Reach = true
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		requirePatroniLists(g, fake.Hosts[0], config.PatroniPath, fake.Hosts[1:5]...)
 
 		delete(g.World.Machines[fake.Hosts[0]].Files, config.PatroniPath)
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Empty(t, g.LookAtHosts().FormerHosts())
 	})
 }
@@ -163,7 +164,7 @@ func TestClientsFoundInFurtherFiles(t *testing.T) {
 		g.World.Machines[fake.Hosts[6]].Lay("/etc/app.env", "root", "root", 0o600, "ETCD="+list(3))
 		g.World.Machines[fake.Hosts[0]].Lay("/etc/patroni/a.yml", "root", "root", 0o600, "etcd3:\n  hosts: 10.9.9.9:2379\n")
 		g.World.Machines[fake.Hosts[0]].Lay("/etc/patroni/b.yml", "root", "root", 0o600, "etcd3:\n  hosts: "+list(3))
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(t, "ETCD="+list(4), g.FileOn(fake.Hosts[6], "/etc/app.env"))
 		requirePatroniLists(g, fake.Hosts[0], "/etc/patroni/a.yml", "10.9.9.9")
 		requirePatroniLists(g, fake.Hosts[0], "/etc/patroni/b.yml", fake.Hosts[:4]...)
@@ -186,7 +187,7 @@ func TestClientsFoundAreRecordedWithoutResolvedSSHArguments(t *testing.T) {
 		g.Write(fake.InventoryText(1, `, jump: bastion, ansible_ssh_common_args: "-J {{ jump }}", ansible_ssh_extra_args: "-o Compression=yes"`, ""))
 		g.UpWith()
 		g.World.Machines[fake.Hosts[0]].Lay(config.PatroniPath, "root", "root", 0o600, "etcd3:\n  host: "+fake.Hosts[0]+":2379\n")
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Equal(t, map[string]string{"ansible_ssh_common_args": "", "ansible_ssh_extra_args": "-o Compression=yes"}, g.Operator().Site.StateDir().ReadClientHosts()[0].SSHArgs)
 	})
 }

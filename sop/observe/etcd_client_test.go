@@ -24,7 +24,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -187,13 +188,13 @@ func TestBrokenSnapshotIsNotSaved(t *testing.T) {
 		g.UpWith()
 		file := filepath.Join(g.Dir, "my.db")
 		g.World.Violate = true
-		_, err := g.Operator().Do(procedure.Snapshot{File: file, Since: time.Now()})
+		_, err := g.Operator().Do(backup.Snapshot{File: file, Since: time.Now()})
 		require.ErrorIs(g.T, err, snapshotfile.ErrSnapshot)
 		left, err := filepath.Glob(file + "*")
 		require.NoError(g.T, err)
 		require.Empty(g.T, left)
 		before := g.Roles()
-		_, err = g.Operator().Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err = g.Operator().Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, snapshotfile.ErrSnapshot, "nothing is changed without a sound one")
 		require.Equal(g.T, before, g.Roles())
 	})

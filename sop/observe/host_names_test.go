@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -61,7 +61,7 @@ func TestHostsByName(t *testing.T) {
 		require.NoError(g.T, err, op.Transcript())
 		settle := resolve(g.Operator())
 		g.Settle()
-		_, err = settle.Do(procedure.AddMember{Host: names[3]})
+		_, err = settle.Do(membership.AddMember{Host: names[3]})
 		require.NoError(g.T, err, settle.Transcript())
 		require.Equal(g.T, []string{"db-1.example etcd-1 voter", "db-2.example etcd-2 voter", "db-3.example etcd-3 voter", "db-4.example etcd-4 voter"}, members(g))
 		require.Contains(g.T, g.Read(), "db-4.example")
@@ -82,7 +82,7 @@ func TestHostsByName(t *testing.T) {
 			require.True(g.T, pki.IssuedTo(p.CertPEM, n))
 		}
 		last := resolve(g.Operator())
-		_, err = last.Do(procedure.RemoveMember{Host: names[0], Stamp: fake.StampNow()})
+		_, err = last.Do(membership.RemoveMember{Host: names[0], Stamp: fake.StampNow()})
 		require.NoError(g.T, err, last.Transcript())
 		require.Len(g.T, members(g), 3)
 		v, err := resolve(g.Operator()).Site.Observe(context.Background(), view.Scope{AllHosts: true})
@@ -100,7 +100,7 @@ func TestHostsByIPv6(t *testing.T) {
 		g.Write("all:\n  children:\n" + inventoryOf("etcd", "etcd", names...))
 		g.Must(g.Create())
 		g.Settle()
-		g.Must(procedure.AddMember{Host: "fd00::14"})
+		g.Must(membership.AddMember{Host: "fd00::14"})
 		require.Equal(g.T, []string{"fd00::11 etcd-1 voter", "fd00::12 etcd-2 voter", "fd00::13 etcd-3 voter", "fd00::14 etcd-4 voter"}, members(g))
 		env := string(g.World.Machines["fd00::14"].File(config.EnvPath).Content)
 		require.Contains(g.T, env, `ETCDCTL_ENDPOINTS="https://[fd00::11]:2379,https://[fd00::12]:2379,https://[fd00::13]:2379,https://[fd00::14]:2379"`)
@@ -108,13 +108,13 @@ func TestHostsByIPv6(t *testing.T) {
 		require.Contains(g.T, conf, `listen-peer-urls: "https://[fd00::14]:2380"`)
 		require.Contains(g.T, conf, "etcd-1=https://[fd00::11]:2380")
 		for _, p := range []plan.Procedure{
-			procedure.RemoveMember{Host: "fd00::11", Stamp: fake.StampNow()}, procedure.ReplaceMember{Old: "fd00::11", New: "fd00::15", Stamp: fake.StampNow()},
-			procedure.RemoveMember{Host: "FD00::14", Stamp: fake.StampNow()},
+			membership.RemoveMember{Host: "fd00::11", Stamp: fake.StampNow()}, membership.ReplaceMember{Old: "fd00::11", New: "fd00::15", Stamp: fake.StampNow()},
+			membership.RemoveMember{Host: "FD00::14", Stamp: fake.StampNow()},
 		} {
 			require.Contains(g.T, g.Refusal(g.Operator(), p, "valid-host").Found, " is spelled ")
 		}
-		g.Refusal(g.Operator(), procedure.Migrate{Hosts: []string{"fd00::11", "fd00::15", "fd00::16"}, Stamp: fake.StampNow()}, "valid-hosts")
-		g.Must(procedure.RemoveMember{Host: "fd00::12", Stamp: fake.StampNow()})
+		g.Refusal(g.Operator(), membership.Migrate{Hosts: []string{"fd00::11", "fd00::15", "fd00::16"}, Stamp: fake.StampNow()}, "valid-hosts")
+		g.Must(membership.RemoveMember{Host: "fd00::12", Stamp: fake.StampNow()})
 		require.Len(g.T, members(g), 3)
 		require.NotContains(g.T, g.Read(), "fd00::12")
 		require.Contains(g.T, g.Read(), "fd00:0::11")
@@ -152,8 +152,8 @@ func TestSeveralGroups(t *testing.T) {
 		before, err := os.ReadFile(g.Dir + "/.etcdrill/cluster-id.etcd")
 		require.NoError(g.T, err)
 		first := g.World.Machines[fake.Hosts[0]].Dump(func(_ *fake.Machine, p string, n *fake.Node) string { return p + string(n.Content) })
-		run("etcd-b", procedure.AddMember{Host: fake.Hosts[4]})
-		run("etcd-b", procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		run("etcd-b", membership.AddMember{Host: fake.Hosts[4]})
+		run("etcd-b", membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		v, err := in("etcd-b").Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
 		require.Empty(g.T, report.ReportOf(v).Findings)
@@ -168,7 +168,7 @@ func TestSeveralGroups(t *testing.T) {
 
 		// A host of the other cluster is refused.
 		op := in("etcd")
-		_, err = op.Do(procedure.AddMember{Host: fake.Hosts[3]}) // its etcd_seq is unused in this group
+		_, err = op.Do(membership.AddMember{Host: fake.Hosts[3]}) // its etcd_seq is unused in this group
 		require.ErrorIs(g.T, err, plan.ErrRefused)
 		require.ErrorContains(g.T, err, "cluster ID mismatch")
 		// A removal from one cluster is not recorded for the other.

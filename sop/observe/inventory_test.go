@@ -20,7 +20,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -32,11 +35,11 @@ func TestUnknownValuesRefuseEveryChange(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Beside("group_vars/etcd/prod/main.yml", "etcd_safeguard: true\n")
-		g.Refusal(g.Operator(), procedure.DestroyCluster{Stamp: fake.StampNow()}, "etcd_safeguard")
+		g.Refusal(g.Operator(), lifecycle.DestroyCluster{Stamp: fake.StampNow()}, "etcd_safeguard")
 
 		file := g.Beside("group_vars/etcd/prod/main.yml", fake.EncryptedVars)
 		no := false
-		for _, p := range []plan.Procedure{procedure.DestroyCluster{Safeguard: &no, Stamp: fake.StampNow()}, procedure.PurgeCluster{}, procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, procedure.PurgeHost{Host: fake.Hosts[3]}, procedure.Restart{}} {
+		for _, p := range []plan.Procedure{lifecycle.DestroyCluster{Safeguard: &no, Stamp: fake.StampNow()}, lifecycle.PurgeCluster{}, membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, lifecycle.PurgeHost{Host: fake.Hosts[3]}, maintenance.Restart{}} {
 			require.Contains(g.T, g.Refusal(g.Operator(), p, "inventory-sound").Found, file)
 		}
 		require.Contains(g.T, report.ReportOf(g.Look()).Text(), file)
@@ -48,9 +51,9 @@ func TestUnknownValuesRefuseEveryChange(t *testing.T) {
 		// A host that is about to be added has host_vars too.
 		require.NoError(g.T, os.Remove(file))
 		file = g.Beside("host_vars/"+fake.Hosts[3], fake.EncryptedVars)
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "inventory-sound").Found, file)
+		require.Contains(g.T, g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "inventory-sound").Found, file)
 		g.Beside("host_vars/"+fake.Hosts[3], "etcd_data: /ssd/etcd\netcd_seq: 9\n")
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Contains(g.T, g.World.Machines[fake.Hosts[3]].Entries("/ssd/etcd"), "member")
 		require.Contains(g.T, g.Read(), fake.Hosts[3]+": { etcd_seq: 9 }")
 	})
@@ -85,7 +88,7 @@ func TestRunningPlanKeepsItsInventory(t *testing.T) {
 							change(g)
 						}
 					}
-					_, err := op.Do(procedure.AddMember{Host: newHost})
+					_, err := op.Do(membership.AddMember{Host: newHost})
 					require.NoError(g.T, err, op.Transcript())
 					require.Contains(g.T, g.World.Machines[newHost].Entries("/data/etcd"), "member")
 					require.Empty(g.T, g.World.Machines[newHost].Entries("/ssd/etcd"))
@@ -103,11 +106,11 @@ func TestUnknownClientsRefuseOnlyWhatInvolvesThem(t *testing.T) {
 		g.UpWith()
 		g.Write(g.Read() + "    web: { hosts: { 10.9.9.9: } }\n")
 		file := g.Beside("group_vars/web.yml", fake.EncryptedVars)
-		remove := procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
+		remove := membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
 		require.Contains(g.T, g.Refusal(g.Operator(), remove, "inventory-clients").Found, file)
-		g.Refusal(g.Operator(), procedure.ReloadConfig{}, "inventory-clients") // although it sees nothing to do
+		g.Refusal(g.Operator(), rollout.ReloadConfig{}, "inventory-clients") // although it sees nothing to do
 		g.Lead(fake.Hosts[0])
-		g.Must(procedure.MoveLeadership{To: fake.Hosts[1]})
+		g.Must(maintenance.MoveLeadership{To: fake.Hosts[1]})
 		g.Waive = append(g.Waive, "inventory-clients")
 		g.Must(remove)
 	})
@@ -124,7 +127,7 @@ func TestRemoveSetsAsideTheMembersOwnData(t *testing.T) {
 				v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{AllHosts: true})
 				require.NoError(g.T, err)
 				require.Contains(g.T, fmt.Sprint(diagnose.DataDirDiffers(v)), "etcd_data is /srv/etcd in the inventory, and /data/etcd on")
-				op, p := g.Operator(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
+				op, p := g.Operator(), membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
 				if killAt != "" {
 					g.KillAt(p, killAt)
 				}
@@ -142,7 +145,7 @@ func TestRemoveSaysThatItFoundNoData(t *testing.T) {
 		g.UpWith()
 		g.Beside("group_vars/etcd.yml", "etcd_data: /srv/etcd\n")
 		delete(g.World.Machines[fake.Hosts[2]].Files, g.Look().LayoutOn(view.AnyHost).Conf)
-		plan, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		plan, _, err := g.Operator().Runner.Explain(g.T.Context(), membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(plan.WarningTexts(), "\n"), "was found in /srv/etcd; if it is elsewhere, it is not set aside")
 	})
@@ -155,7 +158,7 @@ func TestMembershipChangesEditADirectory(t *testing.T) {
 		ini := "[etcd]\n" + fake.Hosts[0] + " etcd_seq=1\n" + fake.Hosts[1] + " etcd_seq=2\n" + fake.Hosts[2] + " etcd_seq=3\n"
 		file := g.Beside("inventory/members", ini)
 		g.Beside("inventory/vars.yml", "etcd: { vars: { etcd_cluster: etcd } }\n")
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}} {
 			op := g.Operator()
 			op.Site.Inventory = filepath.Dir(file)
 			_, err := op.Do(p)
@@ -180,7 +183,7 @@ func (h failingHost) Look(context.Context, host.Question) (host.Facts, error) {
 func TestHostWithoutSudoIsNotTakenForDead(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, procedure.DestroyCluster{Stamp: fake.StampNow()}} {
+		for _, p := range []plan.Procedure{membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, lifecycle.DestroyCluster{Stamp: fake.StampNow()}} {
 			op := g.Operator()
 			reach := op.Site.Hosts
 			op.Site.Hosts = func(spec inventory.Host) (host.Host, error) {
@@ -201,7 +204,7 @@ func TestHostThatAnswersIsNotDiagnosedAsGone(t *testing.T) {
 			g.UpWith()
 			for _, stopped := range []bool{false, true} {
 				if stopped {
-					g.Must(procedure.StopMember{Hosts: fake.Hosts[2:3]})
+					g.Must(maintenance.StopMember{Hosts: fake.Hosts[2:3]})
 				}
 				site := g.Operator().Site
 				reach := site.Hosts

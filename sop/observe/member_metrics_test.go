@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -33,7 +33,7 @@ func TestHashesAreComparedAfterwards(t *testing.T) {
 				}
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorContains(g.T, err, "refused by safeguard same-hash on ")
 		require.Equal(g.T, 1, output.ExitStatus(err, true), "what was done is done")
 	})
@@ -46,7 +46,7 @@ func TestSlowDisksAreTold(t *testing.T) {
 		c := g.Etcd()
 		c.Fsync[c.Voters()[1]] = 64 * time.Millisecond
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Contains(g.T, op.Transcript(), "slow disk")
 		require.Contains(g.T, op.Transcript(), "64ms")

@@ -16,7 +16,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -27,7 +32,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		op := g.Plain()
-		pl, v, err := op.Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
+		pl, v, err := op.Runner.Explain(context.Background(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Empty(g.T, pl.Objections(v))
 		text := pl.Text(v)
@@ -43,13 +48,13 @@ func TestPlanWithoutRoot(t *testing.T) {
 
 		// Safeguards still refuse based on readable facts.
 		g.World.Machines[fake.Hosts[3]].Listeners[2379] = "consul"
-		pl, v, err = g.Plain().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
+		pl, v, err = g.Plain().Runner.Explain(context.Background(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Contains(g.T, pl.Text(v), "! blank-host would refuse now: port 2379 is in use by consul")
 		require.Len(g.T, pl.Objections(v), 1)
 		require.Contains(g.T, pl.Summary(v), "would be REFUSED now, by blank-host\n")
 
-		for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, procedure.Restart{Since: time.Now()}, procedure.ReloadConfig{}, procedure.DestroyCluster{Stamp: fake.StampNow()}, procedure.PurgeCluster{}, procedure.Snapshot{File: g.Dir + "/x.db"}, procedure.InstallClientEnv{}, g.Create()} {
+		for _, p := range []plan.Procedure{membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, maintenance.Restart{Since: time.Now()}, rollout.ReloadConfig{}, lifecycle.DestroyCluster{Stamp: fake.StampNow()}, lifecycle.PurgeCluster{}, backup.Snapshot{File: g.Dir + "/x.db"}, auth.InstallClientEnv{}, g.Create()} {
 			plan, v, err := g.Plain().Runner.Explain(context.Background(), p)
 			require.NoError(g.T, err, "%s", p)
 			for _, o := range plan.Objections(v) {
@@ -119,7 +124,7 @@ func TestRunWithoutRoot(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		op := g.Plain()
-		r := g.Refusal(op, procedure.AddMember{Host: fake.Hosts[3]}, "certificates")
+		r := g.Refusal(op, membership.AddMember{Host: fake.Hosts[3]}, "certificates")
 		require.Contains(g.T, r.Found, "/etc/etcd/server.crt cannot be read")
 		require.Contains(g.T, r.Hint.String(), "ansible_become")
 	})
@@ -154,12 +159,12 @@ func TestCodeThatOnlyRootSees(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		for _, h := range fake.Hosts[:3] {
 			g.World.Machines[h].Kill()
 		}
 		time.Sleep(2 * time.Second)
-		for _, p := range []plan.Procedure{procedure.PurgeHost{Host: fake.Hosts[3]}, procedure.PurgeCluster{}} {
+		for _, p := range []plan.Procedure{lifecycle.PurgeHost{Host: fake.Hosts[3]}, lifecycle.PurgeCluster{}} {
 			require.NoError(t, g.Operator().Site.StateDir().ForgetCluster())
 			plan, _, err := g.Plain().Runner.Explain(context.Background(), p)
 			require.NoError(t, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -31,7 +31,7 @@ func TestARejectedLoginIsNoLostQuorum(t *testing.T) {
 		require.ErrorAs(g.T, guard.QuorumHolds().Holds(v), &refusal)
 		require.Contains(g.T, refusal.Found, "authentication failed")
 		result := engine.Result{View: v, Changed: true}
-		text := output.Ending{Procedure: procedure.Restart{}, Err: refusal, Result: result}.Text()
+		text := output.Ending{Procedure: maintenance.Restart{}, Err: refusal, Result: result}.Text()
 		require.NotContains(g.T, text, "quorum")
 		require.Contains(g.T, text, "the members reject the admin host")
 	})

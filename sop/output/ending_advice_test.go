@@ -8,7 +8,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 // refusedOnOneLine runs a procedure that must be refused, and returns what it prints without line breaks.
@@ -23,7 +24,7 @@ func TestHintSaysThatItsCommandWouldBeRefused(t *testing.T) {
 	for voters, isRefused := range map[int]bool{3: true, 5: false} {
 		fake.InFakeTime(t, voters, func(g *fake.Rig) {
 			g.UpWith()
-			text := refusedOnOneLine(g, procedure.AddMember{Host: fake.Hosts[1]})
+			text := refusedOnOneLine(g, membership.AddMember{Host: fake.Hosts[1]})
 			require.Contains(t, text, "etcdrill removeMember "+fake.Hosts[1])
 			require.Equal(t, isRefused, strings.Contains(text, "Safeguard spare would refuse removeMember now"), text)
 		})
@@ -37,8 +38,8 @@ func TestRefusalBecauseOfAStoppedVoterAdvisesToStartIt(t *testing.T) {
 		g.StopEtcd(fake.Hosts[1])
 		g.Settle()
 		for _, p := range []plan.Procedure{
-			procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()},
-			procedure.MoveLeadership{To: fake.Hosts[1]},
+			membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()},
+			maintenance.MoveLeadership{To: fake.Hosts[1]},
 		} {
 			text := refusedOnOneLine(g, p)
 			require.Contains(t, text, "Go on: etcdrill startMember "+fake.Hosts[1])
@@ -51,6 +52,6 @@ func TestDowngradeIsAdvisedByOneMinorVersion(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Runs("3.7.3")
 		g.UpWith()
-		require.Regexp(t, `first: etcdrill upgrade 3\.6\.\d+ -downgrade`, refusedOnOneLine(g, procedure.Upgrade{Version: "3.5.16"}))
+		require.Regexp(t, `first: etcdrill upgrade 3\.6\.\d+ -downgrade`, refusedOnOneLine(g, maintenance.Upgrade{Version: "3.5.16"}))
 	})
 }

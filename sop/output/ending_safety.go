@@ -9,7 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 )
 
@@ -109,10 +110,10 @@ func (o Ending) responsibility(began plan.Plan, open []plan.Step) responsibility
 
 // membersToStart returns the hosts that a command which starts members has named, or else all.
 func (o Ending) membersToStart() (hosts []string) {
-	if p, is := plan.ProcedureAs[procedure.StartMember](o.Procedure); is {
+	if p, is := plan.ProcedureAs[maintenance.StartMember](o.Procedure); is {
 		return p.Hosts
 	}
-	if p, is := plan.ProcedureAs[procedure.RepairMember](o.Procedure); is {
+	if p, is := plan.ProcedureAs[membership.RepairMember](o.Procedure); is {
 		return p.Hosts
 	}
 	return o.Result.View.Wanted.HostNames()

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -108,7 +109,7 @@ func TestEnding(t *testing.T) {
 	on.View.Wanted.Name = "etcd"
 	on.View.Looks[0].Auth = &view.AuthState{On: true}
 	on.View.Taken = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	enabling := output.Ending{Procedure: procedure.EnableAuth{}, Err: fake.ErrAny, Result: on}
+	enabling := output.Ending{Procedure: auth.EnableAuth{}, Err: fake.ErrAny, Result: on}
 	require.NotContains(t, enabling.Text(), "auth disable", "it was on long before this run")
 	enabling.Result.View.Admin.Clients.Asked = on.View.Taken
 	require.Contains(t, enabling.Text(), "NOT safe to walk away: authentication may be enabled")
@@ -133,7 +134,7 @@ func TestSnapshotWarnsIfRestoreWillRejectIt(t *testing.T) {
 		v.Admin.Snapshot = &view.Saved{Path: "s.db", Revision: revision}
 		saved := plan.Step{Act: plan.SaveSnapshot{}, Until: func(view.View) error { return nil }}
 		res := engine.Result{View: v, Plan: plan.Plan{Stages: []plan.Stage{{Steps: []plan.Step{saved}}}}}
-		return output.Ending{Procedure: procedure.Snapshot{File: "s.db"}, Result: res}.Text()
+		return output.Ending{Procedure: backup.Snapshot{File: "s.db"}, Result: res}.Text()
 	}
 	require.Contains(t, ending(0), "Warning: restore will reject s.db: it contains no keys: none was ever written\n  with the v3 API")
 	require.NotContains(t, ending(2), "Warning")

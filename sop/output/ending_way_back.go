@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/wayback"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -25,10 +26,10 @@ func (o Ending) wayBackText(began plan.Plan) (limits, giveUp string) {
 	if !o.Result.Changed && !o.subjectIsJoining() && (began.Empty() || !procedure.IsResumed(o.Procedure, v)) {
 		return "", ""
 	}
-	back := procedure.WayBackOf(o.Procedure, began, o.Result.Plan, v)
+	back := wayback.WayBackOf(o.Procedure, began, o.Result.Plan, v)
 	label := "No way back to "
 	if back.Command.IsCall() {
-		call, r := acceptedCall(procedure.AfterRun(o.Procedure, began, v), withInventoryMode(v, back.Command))
+		call, r := acceptedCall(wayback.AfterRun(o.Procedure, began, v), withInventoryMode(v, back.Command))
 		if r != nil {
 			const format = "A rollback with %s is not possible now. Safeguard %s would refuse it: %s"
 			return textfmt.WrapText("", "  ", fmt.Sprintf(format, call.Target, r.Safeguard, r.Found)), ""

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -21,7 +21,7 @@ func TestWayBackOntoADatabaseHostIsOffered(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithPostgresOnMembers()
-		migrate := procedure.Migrate{Hosts: fake.Hosts[3:6], Stamp: fake.StampNow()}
+		migrate := membership.Migrate{Hosts: fake.Hosts[3:6], Stamp: fake.StampNow()}
 		ctx, interrupt := context.WithCancel(g.T.Context())
 		defer interrupt()
 		op := g.Operator()

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -47,7 +47,7 @@ func TestLastLineIsTheResultOrTheCommandToRunNow(t *testing.T) {
 func TestLossIsNamedBeforeTheCommandToGiveUp(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
-		remove := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+		remove := membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 		ctx, interrupt := context.WithCancel(g.T.Context())
 		defer interrupt()
 		op := g.Operator()
@@ -68,8 +68,8 @@ func TestSuccessOfAMembershipChangeHasOneLineForEachFact(t *testing.T) {
 		require.Equal(g.T, []string{
 			"Next: 4 voters tolerate no more failures than 3: add another member",
 			"Safe to walk away: the goal is reached.",
-		}, linesOf(g.Ending(procedure.AddMember{Host: fake.Hosts[3]})))
-		text := g.Ending(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		}, linesOf(g.Ending(membership.AddMember{Host: fake.Hosts[3]})))
+		text := g.Ending(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		require.Len(g.T, linesOf(text), 3, text)
 	})
 }

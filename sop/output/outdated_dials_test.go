@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -19,7 +19,7 @@ func TestAPortTestFromBeforeTheStartIsNoFirewall(t *testing.T) {
 		g.StopEtcd(fake.Hosts[:3]...)
 		g.WipeData(fake.Hosts[1])
 		time.Sleep(time.Minute)
-		p := procedure.StartMember{Hosts: []string{fake.Hosts[0], fake.Hosts[2]}}
+		p := maintenance.StartMember{Hosts: []string{fake.Hosts[0], fake.Hosts[2]}}
 		result := g.Must(p)
 		started := view.WithoutScheme(result.View.PeerURL(fake.Hosts[0]))
 		for i := range result.View.Hosts {

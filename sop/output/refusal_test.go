@@ -12,7 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -72,8 +74,8 @@ func TestRefusalOfAnArgumentIsShort(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		for _, p := range []plan.Procedure{
-			procedure.Upgrade{Version: "3.6"}, procedure.StartMember{Hosts: []string{"10.10.10.111"}},
-			procedure.RemoveMember{Host: "10.10.10.1"}, procedure.ReloadConfig{Only: []string{"patrony.yml"}},
+			maintenance.Upgrade{Version: "3.6"}, maintenance.StartMember{Hosts: []string{"10.10.10.111"}},
+			membership.RemoveMember{Host: "10.10.10.1"}, rollout.ReloadConfig{Only: []string{"patrony.yml"}},
 		} {
 			text := g.Ending(p)
 			require.Contains(g.T, text, "mistyped argument")

@@ -17,7 +17,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -147,7 +148,7 @@ func TestTerminalShowsOnlyLongWaits(t *testing.T) {
 func TestGoodRunHasNoWaitAndNoWarning(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		op, add := g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}
+		op, add := g.Operator(), membership.AddMember{Host: fake.Hosts[3]}
 		res, err := op.Do(add)
 		require.NoError(g.T, err)
 		require.Contains(g.T, op.Transcript(), " waiting ")
@@ -278,9 +279,9 @@ func TestWarningsHaveNoRawErrors(t *testing.T) {
 }
 
 func TestAlarmListHasNoRawErrors(t *testing.T) {
-	text := procedure.AlarmReport{
-		Alarms:    []procedure.AlarmStatus{{Kind: "NOSPACE", Cause: "no answer: " + fake.RefusedRPC}},
-		Databases: []procedure.Database{{Host: "db1", Problem: fake.RefusedRPC}},
+	text := maintenance.AlarmReport{
+		Alarms:    []maintenance.AlarmStatus{{Kind: "NOSPACE", Cause: "no answer: " + fake.RefusedRPC}},
+		Databases: []maintenance.Database{{Host: "db1", Problem: fake.RefusedRPC}},
 	}.Text()
 	require.Equal(t, 2, strings.Count(text, ": connection refused\n"), text)
 	require.NotContains(t, text, "rpc")

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -27,11 +28,11 @@ func TestDigest(t *testing.T) {
 			require.NoError(g.T, err)
 			return plan.Digest(v)
 		}
-		first := digest(procedure.AddMember{Host: fake.Hosts[3]})
+		first := digest(membership.AddMember{Host: fake.Hosts[3]})
 		time.Sleep(time.Hour)
-		require.Equal(g.T, first, digest(procedure.AddMember{Host: fake.Hosts[3]}))
-		require.NotEqual(g.T, first, digest(procedure.AddMember{Host: fake.Hosts[4]}))
-		require.NotEqual(g.T, digest(procedure.DestroyCluster{Stamp: "20260102T150405Z"}), digest(procedure.PurgeCluster{}))
+		require.Equal(g.T, first, digest(membership.AddMember{Host: fake.Hosts[3]}))
+		require.NotEqual(g.T, first, digest(membership.AddMember{Host: fake.Hosts[4]}))
+		require.NotEqual(g.T, digest(lifecycle.DestroyCluster{Stamp: "20260102T150405Z"}), digest(lifecycle.PurgeCluster{}))
 	})
 	pl := func(s plan.Step) string {
 		return plan.Plan{Stages: []plan.Stage{{Title: "stage", Steps: []plan.Step{s}}}}.Digest(view.View{})
@@ -94,7 +95,7 @@ func TestDigestCoversTheCAAndWhoEditsTheInventory(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		pl, v, err := g.Operator().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
+		pl, v, err := g.Operator().Runner.Explain(context.Background(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		withSecondCA := v
 		withSecondCA.Admin.CACert = slices.Concat(v.Admin.CACert, v.Admin.CACert)
@@ -109,7 +110,7 @@ func TestDigestCoversTheInventorysValues(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	newHost, oldHost := fake.Hosts[3], fake.Hosts[1]
-	add, rollOut := procedure.AddMember{Host: newHost}, fake.RollOut()
+	add, rollOut := membership.AddMember{Host: newHost}, fake.RollOut()
 	edits := []struct {
 		procedure       plan.Procedure
 		host, variable  string

@@ -16,7 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -70,7 +72,7 @@ func TestEmptyPlanReportsWhatARunWouldRefuse(t *testing.T) {
 
 func TestFullDryRunPredictsTheRefusal(t *testing.T) {
 	t.Parallel()
-	add := procedure.AddMember{Host: fake.Hosts[3]}
+	add := membership.AddMember{Host: fake.Hosts[3]}
 	for safeguard, prepare := range map[string]func(*fake.Rig) (undo func()){
 		"lock": func(g *fake.Rig) func() {
 			kill, _ := g.Hold(g.Other(), add)
@@ -105,10 +107,10 @@ func TestRunEndsWithWhatIsLeftToDo(t *testing.T) {
 			require.NoError(g.T, err)
 			return output.Ending{Procedure: p, Result: res}.Text()
 		}
-		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*:\n +etcdrill rotateCerts -ca=sign\n$`, ending(procedure.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}))
+		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*:\n +etcdrill rotateCerts -ca=sign\n$`, ending(rotation.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}))
 		g.World.Machines[fake.Hosts[3]].PowerOff()
 		time.Sleep(6 * time.Second)
-		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*run\n +etcdrill purgeHost `+fake.Hosts[3], ending(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}))
+		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*run\n +etcdrill purgeHost `+fake.Hosts[3], ending(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}))
 	})
 }
 
@@ -164,7 +166,7 @@ func TestPlanNamesTheRealTLSFile(t *testing.T) {
 		g.Ask("etcd_cert_file: /etc/etcd/member.pem")
 		g.UpWith()
 		time.Sleep(time.Minute)
-		p, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.RotateCerts{Since: time.Now()})
+		p, v, err := g.Operator().Runner.Explain(g.T.Context(), rotation.RotateCerts{Since: time.Now()})
 		require.NoError(g.T, err)
 		require.Contains(g.T, p.Summary(v), "write /etc/etcd/member.pem")
 		require.NotContains(g.T, p.Summary(v), "server.crt")
@@ -177,7 +179,7 @@ func TestInventoryThatIsNotEditedIsNotCalledUnchanged(t *testing.T) {
 		g.UpWith()
 		op := g.Operator()
 		op.Site.Edit = "none"
-		remove := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+		remove := membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 		p, v, err := op.Runner.Explain(g.T.Context(), remove)
 		require.NoError(g.T, err)
 		const want = "remove from the inventory (left to you: -inventory=none)"
@@ -227,14 +229,14 @@ func TestRecordHasTheValuesThatAPlanSets(t *testing.T) {
 			steps := planned.Record("", v).Steps
 			return steps[slices.IndexFunc(steps, func(s plan.StepRecord) bool { return s.ID == id })]
 		}
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		inherited := stepOf(add, plan.StepWriteConfig).Settings
 		require.Equal(g.T, "24h", inherited["auto-compaction-retention"])
 		require.NotContains(g.T, inherited, "initial-cluster-token", "it is generated")
 		require.Equal(g.T, fake.Hosts[:4], stepOf(add, plan.StepRefreshClientEnv).Members)
 
 		g.Write(strings.Replace(g.Read(), "etcd_cluster:", "etcd_extra_config: {max-txn-ops: 256}\n        etcd_cluster:", 1))
-		edited := stepOf(procedure.ReloadConfig{Settings: true}, plan.StepEditSettings).Settings
+		edited := stepOf(rollout.ReloadConfig{Settings: true}, plan.StepEditSettings).Settings
 		require.Equal(g.T, map[string]string{"max-txn-ops": "256"}, edited)
 	})
 }

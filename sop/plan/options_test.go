@@ -10,7 +10,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -53,8 +54,8 @@ func TestRunnerUsesTheTraitsInsideWrappers(t *testing.T) {
 }
 
 func TestProcedureAs(t *testing.T) {
-	p := fake.Wrapped{Procedure: procedure.Upgrade{Version: "3.6.5"}}
-	u, ok := plan.ProcedureAs[procedure.Upgrade](p)
+	p := fake.Wrapped{Procedure: maintenance.Upgrade{Version: "3.6.5"}}
+	u, ok := plan.ProcedureAs[maintenance.Upgrade](p)
 	require.True(t, ok)
 	require.Equal(t, "3.6.5", u.Version)
 	_, ok = plan.ProcedureAs[plan.ScopeWidener](p)
@@ -62,7 +63,7 @@ func TestProcedureAs(t *testing.T) {
 	_, ok = plan.ProcedureAs[plan.ScopeWidener](fake.Wrapped{})
 	require.False(t, ok, "there is no inner procedure")
 
-	add := fake.Wrapped{Procedure: procedure.AddMember{Host: "c"}}
+	add := fake.Wrapped{Procedure: membership.AddMember{Host: "c"}}
 	require.Equal(t, []string{"c"}, plan.TraitsOf(add).Subjects)
 	require.Equal(t, []string{"a", "b"}, plan.TraitsOf(otherSubjects{add}).Subjects, "the outermost one wins")
 }

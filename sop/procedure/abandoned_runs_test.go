@@ -14,7 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -79,7 +80,7 @@ func TestInterruptedTrustPhaseCanBeGivenUp(t *testing.T) {
 			interrupt()
 			return true
 		}
-		op, trust := g.Operator(), procedure.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
+		op, trust := g.Operator(), rotation.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
 		op.Runner.Journal = op.Journal(trust)
 		res, failed := op.Runner.Do(ctx, trust)
 		require.NoError(g.T, op.Site.Close())
@@ -95,7 +96,7 @@ func TestStatusNamesAnInterruptedMigration(t *testing.T) {
 	fake.InFakeTime(t, 5, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", ""))
 		g.Must(g.Create())
-		migrate := procedure.Migrate{Hosts: fake.Hosts[2:5], Stamp: fake.StampNow()}
+		migrate := membership.Migrate{Hosts: fake.Hosts[2:5], Stamp: fake.StampNow()}
 		g.KillAtNth(migrate, "add to the inventory", 2)
 		g.Settle()
 		require.Contains(g.T, statusMessages(g), migrate.String()+" was interrupted")
@@ -110,9 +111,9 @@ func TestMemberThatIsAddedAgainGetsTheInventorysWAL(t *testing.T) {
 		g.Write(fake.InventoryText(3, "", ""))
 		g.Must(g.Create())
 		g.Ask("etcd_wal_dir: " + newWALDir)
-		g.KillAt(procedure.Migrate{Hosts: fake.Hosts[1:4], Stamp: fake.StampNow()}, "disable the unit")
+		g.KillAt(membership.Migrate{Hosts: fake.Hosts[1:4], Stamp: fake.StampNow()}, "disable the unit")
 		g.Settle()
-		g.Must(procedure.Migrate{Hosts: fake.Hosts[:3], Stamp: fake.StampNow()})
+		g.Must(membership.Migrate{Hosts: fake.Hosts[:3], Stamp: fake.StampNow()})
 		require.Equal(g.T, newWALDir+"/wal", walLink(g, fake.Hosts[0], config.DefaultDataDir))
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -24,13 +24,13 @@ func TestGrowOneByOne(t *testing.T) {
 		g.UpWith()
 		for n := 2; n <= 5; n++ {
 			op := g.Operator()
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[n-1]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[n-1]})
 			require.NoError(g.T, err, op.Transcript())
 			seqs := []int{1, 2, 3, 4, 5}[:n]
 			require.Equal(g.T, fake.VotersText(seqs...), g.Roles())
 			g.ReferencesName(seqs...)
 			require.Equal(g.T, n == 2, strings.Contains(op.Transcript(), "tolerates no failure"), "only from one to two: %s", op.Transcript())
-			g.NothingToDo(procedure.AddMember{Host: fake.Hosts[n-1]})
+			g.NothingToDo(membership.AddMember{Host: fake.Hosts[n-1]})
 			_, dropIn := g.World.Machines[fake.Hosts[n-1]].Files[config.JoinDropInPath]
 			require.False(g.T, dropIn, "the drop-in is for the time of the join")
 		}
@@ -56,13 +56,13 @@ func TestGiveUpAnAdd(t *testing.T) {
 							panic(fake.KilledAt{Point: p})
 						}
 					}
-					require.Panics(g.T, func() { _, _ = op.Do(procedure.AddMember{Host: fake.Hosts[3]}) })
+					require.Panics(g.T, func() { _, _ = op.Do(membership.AddMember{Host: fake.Hosts[3]}) })
 					time.Sleep(time.Second)
 					require.Contains(g.T, g.Roles(), fake.Hosts[3])
 					if dead {
 						g.World.Machines[fake.Hosts[3]].PowerOff()
 					}
-					p := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+					p := membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 					g.Must(p)
 					require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
 					g.ReferencesName(1, 2, 3)
@@ -87,7 +87,7 @@ func TestGiveUpUnderTheNewcomersAlarm(t *testing.T) {
 				panic(fake.KilledAt{Point: p})
 			}
 		}
-		require.Panics(g.T, func() { _, _ = op.Do(procedure.AddMember{Host: fake.Hosts[3]}) })
+		require.Panics(g.T, func() { _, _ = op.Do(membership.AddMember{Host: fake.Hosts[3]}) })
 		time.Sleep(15 * time.Second)
 		c := g.Etcd()
 		for id, e := range c.Members {
@@ -95,8 +95,8 @@ func TestGiveUpUnderTheNewcomersAlarm(t *testing.T) {
 				c.Alarms[id] = "NOSPACE"
 			}
 		}
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "no-alarm")
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "no-alarm")
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
 		for _, h := range fake.Hosts[:4] {
 			require.Empty(g.T, g.World.Machines[h].Claim.Token)
@@ -108,8 +108,8 @@ func TestGiveUpUnderTheNewcomersAlarm(t *testing.T) {
 func TestAddAgain(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Contains(g.T, g.Roles(), fake.Hosts[3])
 		require.Equal(g.T, "enabled", g.World.Machines[fake.Hosts[3]].Unit().Enabled)
 	})
@@ -131,7 +131,7 @@ func TestDeadLearnerIsNotPromoted(t *testing.T) {
 			return fake.Fault{}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "learner-alive", r.Safeguard)
@@ -170,7 +170,7 @@ func TestLagIsAbsolute(t *testing.T) {
 		}
 		began := time.Now()
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.LessOrEqual(g.T, behind, uint64(plan.MaxLag))
 		require.Greater(g.T, time.Since(began), 50*time.Second)
@@ -185,7 +185,7 @@ func TestLongJoin(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.World.Transfer = 110 * time.Second
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 		require.Zero(g.T, g.World.Machines[fake.Hosts[3]].Exit)
 	})
@@ -194,7 +194,7 @@ func TestLongJoin(t *testing.T) {
 		g.UpWith()
 		g.Etcd().DBSize = 4 << 30
 		g.World.Transfer = 5 * time.Minute
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 	})
 	// Control case: without the drop-in, the model kills the learner.
@@ -209,7 +209,7 @@ func TestLongJoin(t *testing.T) {
 				m.Reload()
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.Error(g.T, err)
 	})
 }
@@ -228,7 +228,7 @@ func TestWaitsForHealthInterval(t *testing.T) {
 			return fake.Fault{}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, 1, n, "etcd was asked once, when it was ready\n%s", op.Transcript())
 		require.Contains(g.T, op.Transcript(), "only after all voters have been connected")
@@ -238,10 +238,10 @@ func TestWaitsForHealthInterval(t *testing.T) {
 func TestLearnerWithASmallQuotaIsNotSafeToLeave(t *testing.T) {
 	t.Parallel()
 	withWish(t, "", func(g *fake.Rig) {
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		g.KillAt(add, "promote to voter")
 		g.AddSettings("quota-backend-bytes: 1024\n", add.Host)
-		ending := strings.Join(strings.Fields(g.Ending(procedure.AddMember{Host: fake.Hosts[4]})), " ")
+		ending := strings.Join(strings.Fields(g.Ending(membership.AddMember{Host: fake.Hosts[4]})), " ")
 		require.Regexp(g.T, "NOT safe to walk away: .*"+add.Host+" has a quota of 1.0 KiB", ending)
 	})
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
-func adding(hosts ...string) procedure.AddMember {
-	return procedure.AddMember{Host: strings.Join(hosts, ",")}
+func adding(hosts ...string) membership.AddMember {
+	return membership.AddMember{Host: strings.Join(hosts, ",")}
 }
 
 func TestAddSeveralUpdatesEachClientOnce(t *testing.T) {

@@ -26,22 +26,28 @@ func SilentRivals(p plan.Procedure, v view.View) map[string][]string {
 	return aliases
 }
 
+// A pauser is a procedure whose goal is the pause itself, as that of pausePatroni.
+type pauser interface {
+	plan.Procedure
+	Returns(v view.View) ([]recovery.Return, error)
+}
+
 // returnsOf has none for a procedure that is refused.
 func returnsOf(p plan.Procedure, v view.View) []recovery.Return {
-	if pause, is := plan.ProcedureAs[PausePatroni](p); is {
-		returns, _ := pause.returns(v)
+	if pause, choosesItself := plan.ProcedureAs[pauser](p); choosesItself {
+		returns, _ := pause.Returns(v)
 		return returns
 	}
 	pl, err := p.Plan(v)
 	if err != nil || replacesKeys(plan.TraitsOf(p)) {
 		return nil
 	}
-	return recovery.Returns(v, repairBy(p, pl, v))
+	return recovery.Returns(v, RepairBy(p, pl, v))
 }
 
-// fenceStages returns what comes before a repair, in an order that leaves no instance exposed: a fence may rely on the
+// FenceStages returns what comes before a repair, in an order that leaves no instance exposed: a fence may rely on the
 // block of a rival, and a block is lifted only after the fence or the pause that takes its place.
-func fenceStages(v view.View, returns []recovery.Return, target string) []plan.Stage {
+func FenceStages(v view.View, returns []recovery.Return, target string) []plan.Stage {
 	var blocks, fences, unblocks []plan.Step
 	for _, r := range returns {
 		blocks = append(blocks, step.SetBlocks(v, r)...)
@@ -68,14 +74,14 @@ func handleEarlierBlocks(p plan.Procedure, pl *plan.Plan, v view.View) {
 		kind := plan.KindOf(s.Act)
 		return kind == plan.ActAddLearner || kind == plan.ActRemoveMember
 	}
-	lift := stage("let the blocked hosts reach etcd", step.InParallel(step.LiftBlocks(v, blocks))...)
+	lift := Stage("let the blocked hosts reach etcd", step.InParallel(step.LiftBlocks(v, blocks))...)
 	firstStart := slices.IndexFunc(pl.Stages, func(stage plan.Stage) bool { return slices.ContainsFunc(stage.Steps, starts) })
 	switch traits := plan.TraitsOf(p); {
 	case firstStart >= 0 && (traits.Restores || slices.ContainsFunc(pl.Steps(), creates)):
 		// The new cluster pauses every Patroni, and may need a blocked member.
 		pl.Stages = slices.Insert(slices.Clone(pl.Stages), firstStart, lift)
 	case traits.RemovesCluster:
-		addStages(pl, lift)
+		AddStages(pl, lift)
 	case recovery.AcceptsWrites(v) && slices.ContainsFunc(pl.PendingSteps(v), changesMembers):
 		pl.Needs = append([]plan.Safeguard{noHostIsBlocked(blocks)}, pl.Needs...)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -69,7 +69,7 @@ func TestASilentReplicaIsBlockedAtTheMembers(t *testing.T) {
 	withReplicaOff(t, "no member leaves with a block", func(s shop) {
 		s.Must(pauseShop)
 		s.startMembersByHand()
-		printed, _ := s.run(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: "20270101T000000Z"})
+		printed, _ := s.run(membership.RemoveMember{Host: fake.Hosts[2], Stamp: "20270101T000000Z"})
 		require.Contains(s.T, printed, "still keeps these hosts from etcd")
 	})
 	withReplicaOff(t, "a waiver leaves that host alone", func(s shop) {

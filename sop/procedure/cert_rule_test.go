@@ -24,7 +24,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -195,7 +197,7 @@ func withCompanyCerts(t *testing.T, test func(g *fake.Rig, company *companyCA)) 
 			g.PutFile(h, config.CAPath, string(certs.Encode(ownCA(g).cert, company.cert)))
 		}
 		g.Settle()
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		for _, h := range fake.Hosts[:3] {
 			public, key := newKey(g.T)
 			g.PutFile(h, config.ServerCertPath, string(company.like(g, g.CertOn(h), forKey(public))))
@@ -210,10 +212,10 @@ func TestNoProcedureLeavesTheCompanyCA(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	h := fake.Hosts[1]
-	repair := func() plan.Procedure { return procedure.RepairMember{Hosts: []string{h}, Since: time.Now()} }
+	repair := func() plan.Procedure { return membership.RepairMember{Hosts: []string{h}, Since: time.Now()} }
 	for name, prepare := range map[string]func(g *fake.Rig) plan.Procedure{
-		"rotateCerts":   func(*fake.Rig) plan.Procedure { return procedure.RotateCerts{Since: time.Now()} },
-		"addMember":     func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} },
+		"rotateCerts":   func(*fake.Rig) plan.Procedure { return rotation.RotateCerts{Since: time.Now()} },
+		"addMember":     func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} },
 		"replaceMember": func(*fake.Rig) plan.Procedure { return fake.Replace(3, 4) },
 		"migrate":       func(*fake.Rig) plan.Procedure { return fake.To(4, 5, 6) },
 		"repair of a key": func(g *fake.Rig) plan.Procedure {
@@ -231,7 +233,7 @@ func TestNoProcedureLeavesTheCompanyCA(t *testing.T) {
 		},
 		"sign": func(g *fake.Rig) plan.Procedure {
 			g.RotationPhase(view.Trust)
-			return procedure.RotateAuthority{Phase: view.Sign}
+			return rotation.RotateAuthority{Phase: view.Sign}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -246,7 +248,7 @@ func TestNoProcedureLeavesTheCompanyCA(t *testing.T) {
 func TestSharedCertificateOfTheCompanyCAStays(t *testing.T) {
 	t.Parallel()
 	withCompanyCerts(t, func(g *fake.Rig, _ *companyCA) {
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		pl, followUps := followUpsOf(g, add, observedAsAutobase(g, add))
 		for _, s := range pl.Steps() {
 			require.False(g.T, s.ID == plan.StepWriteCert && s.Host != add.Host, "%s on %s", s.Title, s.Host)
@@ -264,7 +266,7 @@ func TestRenewalByTheCompanyCAIsInstalled(t *testing.T) {
 			renewed[fake.Hosts[i]] = company.like(g, g.CertOn(fake.Hosts[i]))
 			require.NoError(g.T, os.WriteFile(g.PKI().CertPath(member), renewed[fake.Hosts[i]], 0o644))
 		}
-		g.Must(procedure.RotateCerts{Since: time.Now()})
+		g.Must(rotation.RotateCerts{Since: time.Now()})
 		for h, cert := range renewed {
 			require.Equal(g.T, certs.Leaf(cert), certs.Leaf(g.CertOn(h)))
 		}
@@ -277,7 +279,7 @@ func TestCompanyCAThatOnlyTheMembersTrustIsKept(t *testing.T) {
 		own := ownCA(g)
 		saveCerts(g, g.PKI().CACertPath(), own.cert)
 		g.PutFile(fake.Hosts[0], config.ServerCertPath, string(own.like(g, g.CertOn(fake.Hosts[0]))))
-		g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()}, safeguard.SameCertificate)
+		g.Refusal(g.Operator(), membership.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()}, safeguard.SameCertificate)
 	})
 }
 
@@ -289,7 +291,7 @@ func TestOlderCertificateInThePKIDoesNotChangeTheIssuer(t *testing.T) {
 			like := certs.Completed(certs.Leaf(g.CertOn(h)), []string{"former.test"}, nil)
 			supplyCert(g, member, like, time.Now().Add(-time.Hour))
 		}
-		g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.SameCertificate)
+		g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.SameCertificate)
 	})
 }
 
@@ -299,7 +301,7 @@ func TestCertificateOfAnUntrustedCAIsRepaired(t *testing.T) {
 		h, stranger := fake.Hosts[1], newCompanyCA(g.T, "stranger", nil)
 		g.PutFile(h, config.ServerCertPath, string(stranger.like(g, g.CertOn(h))))
 		g.PutFile(h, config.CAPath, string(certs.Encode(stranger.cert)))
-		g.Must(procedure.RepairMember{Hosts: []string{h}, Since: time.Now()})
+		g.Must(membership.RepairMember{Hosts: []string{h}, Since: time.Now()})
 		require.True(g.T, pki.SignedBy(g.CertOn(h), certs.Encode(ownCA(g).cert)))
 	})
 }
@@ -309,12 +311,12 @@ func TestOnlyTheSignPhaseMovesAWorkingMemberToTheNewCA(t *testing.T) {
 	withWish(t, "", func(g *fake.Rig) {
 		h := fake.Hosts[0]
 		g.RotationPhase(view.Trust)
-		g.KillAt(procedure.RotateAuthority{Phase: view.Sign}, "issue the certificate")
-		r := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.SameCertificate)
+		g.KillAt(rotation.RotateAuthority{Phase: view.Sign}, "issue the certificate")
+		r := g.Refused(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.SameCertificate)
 		require.Contains(g.T, r.Hint.String(), "-ca=sign")
 
 		g.PutFile(h, config.ServerKeyPath, "damaged")
-		g.Must(procedure.RepairMember{Hosts: []string{h}, Since: time.Now()})
+		g.Must(membership.RepairMember{Hosts: []string{h}, Since: time.Now()})
 	})
 }
 
@@ -331,11 +333,11 @@ func TestPairThatIsReplacedJustBeforeTheWriteStays(t *testing.T) {
 				g.PutFile(h, config.ServerKeyPath, string(key))
 			}
 		}
-		g.Refused(op, procedure.RotateCerts{Since: time.Now()}, safeguard.OwnKey)
+		g.Refused(op, rotation.RotateCerts{Since: time.Now()}, safeguard.OwnKey)
 		require.Equal(g.T, cert, g.CertOn(h))
 
 		g.Settle()
-		g.Must(procedure.RotateCerts{Since: time.Now()})
+		g.Must(rotation.RotateCerts{Since: time.Now()})
 		require.NotEqual(g.T, cert, g.CertOn(h))
 		require.NoError(g.T, pki.Pair{CertPEM: g.CertOn(h), KeyPEM: key}.Matches())
 	})

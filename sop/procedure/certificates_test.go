@@ -23,7 +23,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -54,7 +56,7 @@ func withForeignCerts(g *fake.Rig) {
 	}
 	require.NoError(g.T, os.RemoveAll(filepath.Dir(g.PKI().CertPath("any"))))
 	g.Settle()
-	g.Must(procedure.Restart{Since: time.Now()})
+	g.Must(maintenance.Restart{Since: time.Now()})
 	g.Settle()
 }
 
@@ -124,8 +126,8 @@ func TestRepairKeepsCertIdentityAndEveryBackup(t *testing.T) {
 		damaged := []string{"damaged once", "damaged twice"}
 		for _, key := range damaged {
 			g.World.Machines[fake.Hosts[1]].Files[config.ServerKeyPath].Content = []byte(key)
-			g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, "own-key")
-			g.Must(procedure.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
+			g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, "own-key")
+			g.Must(membership.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
 			requireForeignPattern(g, 2)
 		}
 		require.ElementsMatch(t, damaged, backupsOf(g, fake.Hosts[1], config.ServerKeyPath))
@@ -136,7 +138,7 @@ func TestNewMemberFollowsSiblingCerts(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withForeignCerts(g)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		requireForeignPattern(g, 4)
 	})
 }
@@ -147,7 +149,7 @@ func TestRotateCertsWithOnlyTheCA(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withForeignCerts(g)
 		original, key := g.FileOn(fake.Hosts[0], peerCert), g.FileOn(fake.Hosts[0], peerKey)
-		p, from := procedure.RotateCerts{Since: time.Now()}, len(g.World.Sent)
+		p, from := rotation.RotateCerts{Since: time.Now()}, len(g.World.Sent)
 		g.KillAtNth(p, "write "+peerCert, 2)
 		g.Settle()
 		g.Must(p)
@@ -168,7 +170,7 @@ func TestRotateCertsIgnoresFileTimes(t *testing.T) {
 		g.UpWith()
 		was, later := g.CertOn(fake.Hosts[0]), time.Now().Add(time.Hour)
 		require.NoError(t, os.Chtimes(g.PKI().CertPath("etcd-1"), later, later))
-		g.Must(procedure.RotateCerts{Since: time.Now()})
+		g.Must(rotation.RotateCerts{Since: time.Now()})
 		require.NotEqual(t, was, g.CertOn(fake.Hosts[0]))
 	})
 }

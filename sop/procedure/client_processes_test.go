@@ -10,7 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 func TestAClientIsAProcess(t *testing.T) {
@@ -32,7 +33,7 @@ func TestAClientIsAProcess(t *testing.T) {
 		{"the backup timer", fake.InfraHost, host.SocketOwner{PID: 88, Program: "7f3a", IsEtcdrill: true}, ""},
 		{"a tunnel", member, host.SocketOwner{PID: 89, Program: "sshd-session"}, ""},
 	} {
-		for _, p := range []plan.Procedure{procedure.EnableAuth{}, procedure.StopMember{Hosts: []string{member}}} {
+		for _, p := range []plan.Procedure{auth.EnableAuth{}, maintenance.StopMember{Hosts: []string{member}}} {
 			t.Run(c.name+"/"+p.String(), func(t *testing.T) {
 				fake.InFakeTime(t, 3, func(g *fake.Rig) {
 					g.WithClients(3)

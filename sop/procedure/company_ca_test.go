@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 )
 
 // A companyCA keeps its key elsewhere, and signs requests.
@@ -101,8 +101,8 @@ func TestCompanyCAFromCreationToRenewal(t *testing.T) {
 			g.PutFile(first, config.CAPath, string(certs.Encode(root.cert))) // that is enough
 			require.NoError(g.T, os.Remove(g.PKI().CSRPath("etcd-1")))
 			time.Sleep(time.Hour)
-			chain = supply(g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint.String())
-			g.Must(procedure.RotateCerts{Since: time.Now()})
+			chain = supply(g.Refused(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint.String())
+			g.Must(rotation.RotateCerts{Since: time.Now()})
 			require.Equal(g.T, chain, certs.All(g.CertOn(first))[:2], "%+v", c)
 		})
 	}
@@ -126,12 +126,12 @@ func TestRenewalByAnotherIssuingCAWithTheKeyOnlyOnTheHost(t *testing.T) {
 	t.Parallel()
 	withCompanyCA(t, func(g *fake.Rig, root, _ *companyCA) {
 		require.NoError(g.T, os.RemoveAll(filepath.Dir(g.PKI().KeyPath("etcd-1"))))
-		hint := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint.String()
+		hint := g.Refused(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.CAKey).Hint.String()
 		next := newCompanyCA(g.T, "next", root)
 		chain := []*x509.Certificate{next.answer(g, hint, "etcd-1"), next.cert}
 		saveCerts(g, g.PKI().CertPath("etcd-1"), chain...)
 
-		require.Contains(g.T, g.Ending(procedure.RotateCerts{Since: time.Now()}), `"next"`)
+		require.Contains(g.T, g.Ending(rotation.RotateCerts{Since: time.Now()}), `"next"`)
 		require.Equal(g.T, chain, certs.All(g.CertOn(fake.Hosts[0])))
 		require.NoFileExists(g.T, g.PKI().KeyPath("etcd-1"))
 	})
@@ -159,7 +159,7 @@ func TestUnfitCertificateIsRefusedWithItsFileAndTheReason(t *testing.T) {
 			"no certificate in PEM form":   certs.Leaf(renewed(issuing, unchanged)).Raw,
 		} {
 			require.NoError(g.T, os.WriteFile(g.PKI().CertPath("etcd-1"), file, 0o644))
-			r := g.Refused(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CertificateGiven)
+			r := g.Refused(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.CertificateGiven)
 			require.Contains(g.T, r.Found, "files/pki/etcd/etcd-1.crt cannot be installed")
 			require.Contains(g.T, r.Found, reason)
 			require.Equal(g.T, before, g.CertOn(fake.Hosts[0]))

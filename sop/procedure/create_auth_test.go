@@ -19,7 +19,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -36,7 +38,7 @@ func logsIn(g *fake.Rig, names ...string) {
 	}
 }
 
-func createWithAuth(g *fake.Rig) procedure.CreateCluster {
+func createWithAuth(g *fake.Rig) lifecycle.CreateCluster {
 	p := g.Create()
 	p.Auth = true
 	return p
@@ -99,7 +101,7 @@ func TestNewMemberLogsIn(t *testing.T) {
 		g.MustAs(g.AsRoot(), createWithAuth(g))
 		n := g.World.Machines[fake.Hosts[1]].Files[config.EnvPath]
 		n.Content = []byte(strings.Replace(string(n.Content), "  root)", "  root|dba)", 1))
-		g.MustAs(g.AsRoot(), procedure.AddMember{Host: fake.Hosts[3]})
+		g.MustAs(g.AsRoot(), membership.AddMember{Host: fake.Hosts[3]})
 		logsIn(g, fake.Hosts[3])
 		require.Contains(t, g.Content(fake.Hosts[3], config.EnvPath), "root|dba)")
 	})
@@ -110,13 +112,13 @@ func TestPasswordFromTheMembers(t *testing.T) {
 		g.MustAs(g.AsRoot(), createWithAuth(g))
 		op := withoutPassword(g)
 		op.Plain = true
-		_, _, err := op.Runner.Explain(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
+		_, _, err := op.Runner.Explain(g.T.Context(), membership.AddMember{Host: fake.Hosts[3]})
 		var r *plan.Refusal
 		require.ErrorAs(t, err, &r)
 		require.Contains(t, r.Hint.String(), "cannot be read without root")
 
 		g.World.Machines[fake.Hosts[0]].Files[config.PassPath].Content = []byte(fake.Secret + "\n")
-		g.MustAs(withoutPassword(g), procedure.AddMember{Host: fake.Hosts[3]})
+		g.MustAs(withoutPassword(g), membership.AddMember{Host: fake.Hosts[3]})
 		logsIn(g, fake.Hosts[3])
 	})
 }
@@ -126,12 +128,12 @@ func TestEnableAuthLeavesForeignFilesAlone(t *testing.T) {
 		g.UpWith()
 		n := g.World.Machines[fake.Hosts[1]].Files[config.EnvPath]
 		n.Content = append(n.Content, "export ETCDCTL_USER=me:mine\n"...)
-		r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "env-credentials")
+		r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, "env-credentials")
 		require.Equal(t, fake.Hosts[1], r.Host)
 		before := g.Content(fake.Hosts[1], config.EnvPath)
 		op := g.AsRoot()
 		op.Runner.Waive = []string{"env-credentials:" + fake.Hosts[1]}
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		require.Equal(t, before, g.Content(fake.Hosts[1], config.EnvPath))
 		logsIn(g, fake.Hosts[0], fake.Hosts[2])
 	})
@@ -158,7 +160,7 @@ func TestRebuildSaysThatAuthIsTurnedOff(t *testing.T) {
 				grants(g, "pg-meta", "pg-secret", "/pg/", authpb.READWRITE)
 				time.Sleep(time.Minute)
 				if destroyFirst {
-					g.MustAs(g.AsRoot(), procedure.DestroyCluster{Clean: &yes, Stamp: fake.StampNow()})
+					g.MustAs(g.AsRoot(), lifecycle.DestroyCluster{Clean: &yes, Stamp: fake.StampNow()})
 				}
 				p := g.Create()
 				p.Clean = &yes
@@ -175,7 +177,7 @@ func TestRebuildSaysThatAuthIsTurnedOff(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, []string{"authentication is off, although " + lost}, authDiagnoses(v))
 
-				require.Empty(t, authDiagnoses(g.MustAs(withoutPassword(g), procedure.EnableAuth{}).View))
+				require.Empty(t, authDiagnoses(g.MustAs(withoutPassword(g), auth.EnableAuth{}).View))
 				require.NoFileExists(t, op.Site.StateDir().LostAuthPath())
 			})
 		})
@@ -203,7 +205,7 @@ func TestClientLogin(t *testing.T) {
 		}
 		g.UpWith()
 		require.Zero(t, login(g.AsRoot(), true))
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
 		require.Contains(t, login(g.Operator(), true).Note, "etcdctl needs a password: set ETCDCTL_USER")
 		require.Equal(t, describe.ClientLogin{Needed: true}, login(g.AsRoot(), false))
 		wrong := g.AsRoot()
@@ -227,7 +229,7 @@ func TestNoHostGetsAPasswordThatNoMemberKeeps(t *testing.T) {
 		"replaceMember": func(*fake.Rig) plan.Procedure { return fake.Replace(2, 4) },
 		"addMember beside an outdated file": func(g *fake.Rig) plan.Procedure {
 			g.World.Machines[fake.Hosts[1]].Lay(config.PassPath, "root", "root", 0o600, "an earlier password")
-			return procedure.AddMember{Host: fake.Hosts[3]}
+			return membership.AddMember{Host: fake.Hosts[3]}
 		},
 		"restore": func(g *fake.Rig) plan.Procedure {
 			g.MustAs(g.AsRoot(), g.Snapshot())

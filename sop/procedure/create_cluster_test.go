@@ -10,7 +10,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -104,7 +107,7 @@ func TestCreateWhereTheDisksAreNotMounted(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		g.Write(fake.InventoryText(3, "", "        etcd_safeguard: true\n"))
 		g.Refusal(g.Operator(), g.Create(), "etcd_safeguard")
-		g.Refusal(g.Operator(), procedure.DestroyCluster{Stamp: fake.StampNow()}, "etcd_safeguard")
+		g.Refusal(g.Operator(), lifecycle.DestroyCluster{Stamp: fake.StampNow()}, "etcd_safeguard")
 		g.Write(fake.InventoryText(3, "", ""))
 		op := g.Operator()
 		_, err := op.Do(g.Create())
@@ -121,11 +124,11 @@ func TestShortLivedCertificates(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", "        cert_validity: 30d\n"))
 		g.UpWith()
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		time.Sleep(16 * 24 * time.Hour)
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[4]}, "certificates")
-		g.Must(procedure.RotateCerts{Since: time.Now()})
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[4]}, "certificates")
+		g.Must(rotation.RotateCerts{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 	})
 }
 
@@ -141,7 +144,7 @@ func TestCreateWhereTheClusterHasMovedAway(t *testing.T) {
 		r := g.Refusal(g.Operator(), g.Create(), "moved-away")
 		require.Contains(g.T, r.Hint.String(), fake.Hosts[3])
 		require.Equal(g.T, fake.VotersText(4, 5, 6), g.Roles())
-		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		require.Equal(g.T, fake.VotersText(4, 5, 6), g.Roles(), "it is only forgotten")
 		g.Refusal(g.Operator(), g.Create(), "moved-away")
 		g.Waive = []string{"moved-away"}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestCreateWritesMonitoringTargets(t *testing.T) {
@@ -26,8 +26,8 @@ func TestCreateWritesMonitoringTargets(t *testing.T) {
 		require.Equal(t, fake.Hosts[0], config.TargetHost(m.File(dir+"/etcd-1.yml").Content))
 		require.Empty(t, g.World.Machine(fake.Hosts[5]).Entries(dir), "it has no such directory")
 
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		require.Equal(t, []string{"etcd-2.yml", "etcd-3.yml", "etcd-4.yml"}, m.Entries(dir))
 	})
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 // loseEtcd starts n members and PostgreSQL, and then loses the data of all members. The primary is
@@ -24,7 +25,7 @@ func loseEtcd(g *fake.Rig, n int) *fake.Postgres {
 	return pg
 }
 
-func rebuild(g *fake.Rig) procedure.CreateCluster {
+func rebuild(g *fake.Rig) lifecycle.CreateCluster {
 	p := g.Create()
 	p.Clean = new(true)
 	return p
@@ -45,7 +46,7 @@ func TestRebuildKeepsThePrimaryWhereverItIsKilled(t *testing.T) {
 				time.Sleep(fake.LoopWait)
 				cut.Bearers() // lets the Patronis run
 			}
-			cut.Must(cut.Rebuilding(func() procedure.CreateCluster { return rebuild(cut) })())
+			cut.Must(cut.Rebuilding(func() lifecycle.CreateCluster { return rebuild(cut) })())
 			pg := cut.World.Machines[fake.PgHosts[0]].Patroni.Pg
 			require.Equal(t, fake.PgHosts[0], pg.Leader, "killed at %v", at)
 			requireResumed(cut)
@@ -110,7 +111,7 @@ func TestRebuildSparesARejectedVIPManager(t *testing.T) {
 		require.Equal(t, fake.PgHosts[:1], g.Bearers())
 		require.Regexp(t, "NOT safe to walk away.*vip-manager on "+primary.Name+".*create its user.*reloadConfig -vips", endingOf(p, res))
 
-		reload := procedure.ReloadConfig{VIPs: true}
+		reload := rollout.ReloadConfig{VIPs: true}
 		require.Contains(t, g.Refused(g.AsRoot(), reload, "client-reaches").Found, "authentication failed")
 		require.Equal(t, pid, primary.VIP.Pid)
 		primary.Replace(config.VIPManagerPath, "etcd-user: gone", "etcd-user: root")

@@ -14,16 +14,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // clean is "createCluster -clean=true" as the command line builds it.
-func clean(g *fake.Rig) (procedure.CreateCluster, bool) {
+func clean(g *fake.Rig) (lifecycle.CreateCluster, bool) {
 	yes, p := true, g.Create()
 	p.Clean = &yes
-	return procedure.ResumeCreate(p, g.Operator().Site.StateDir().History(), g.Operator().Site.Now())
+	return lifecycle.ResumeCreate(p, g.Operator().Site.StateDir().History(), g.Operator().Site.Now())
 }
 
 // killAtTheEnd kills a run right after its last change.

@@ -12,13 +12,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestARemovedHostKeepsOnlyCredentialsThatItNeeds(t *testing.T) {
 	testenv.Slow(t)
 	leaving := fake.Hosts[0]
-	remove := procedure.RemoveMember{Host: leaving, Stamp: "20260102T150405Z"}
+	remove := membership.RemoveMember{Host: leaving, Stamp: "20260102T150405Z"}
 	for _, c := range []struct {
 		name                    string
 		procedure               plan.Procedure
@@ -55,7 +56,7 @@ func TestARemovedHostKeepsOnlyCredentialsThatItNeeds(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			fake.InFakeTime(t, 4, func(g *fake.Rig) {
 				g.UpWith()
-				g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+				g.MustAs(g.AsRoot(), auth.EnableAuth{})
 				files := g.World.Machines[leaving].Files
 				require.Contains(t, files, config.PassPath)
 				if c.prepare != nil {
@@ -81,7 +82,7 @@ func TestARemovedHostKeepsTheKeyOfItsPatroni(t *testing.T) {
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o600, m.Text(config.PatroniPath)+"ctl: {keyfile: "+config.ServerKeyPath+"}\n")
 		op := g.Operator()
 		op.Runner.Waive = []string{safeguard.Spare}
-		g.MustAs(op, procedure.RemoveMember{Host: m.Name, Stamp: "20260102T150405Z"})
+		g.MustAs(op, membership.RemoveMember{Host: m.Name, Stamp: "20260102T150405Z"})
 		require.Contains(t, m.Files, config.ServerKeyPath)
 	})
 }

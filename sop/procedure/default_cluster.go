@@ -7,8 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// vacateTitle is the title of the stage that VacateHost fills.
-const vacateTitle = "stop the empty cluster that etcd's package started"
+// VacateTitle is the title of the stage that VacateHost fills.
+const VacateTitle = "stop the empty cluster that etcd's package started"
 
 // VacateHost returns the steps that clear a new member's host of a view.DefaultCluster to which no client
 // has written. That is proven before the stop and again after it. Nothing is deleted.
@@ -53,8 +53,8 @@ func defaultClusterStamp(v view.View, h string) string {
 	return plan.Stamp(v.HostOrZero(h).Facts.Dirs[c.Dir].Modified)
 }
 
-// blankOrVacated is guard.HostIsBlank before the steps of VacateHost.
-func blankOrVacated(v view.View, h string) plan.Safeguard {
+// BlankOrVacated is guard.HostIsBlank before the steps of VacateHost.
+func BlankOrVacated(v view.View, h string) plan.Safeguard {
 	if mustVacate(v, h) {
 		return guard.DefaultClusterUnused(h, false)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -20,7 +21,7 @@ func TestLateWriteToADefaultClusterStopsTheRun(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 1, func(g *fake.Rig) {
 		g.UpWith()
-		add := procedure.AddMember{Host: fake.Hosts[1]}
+		add := membership.AddMember{Host: fake.Hosts[1]}
 		_, v, err := g.Operator().Runner.Explain(g.T.Context(), add)
 		require.NoError(g.T, err)
 		h := &v.Hosts[slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == add.Host })]

@@ -16,7 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -72,7 +73,7 @@ func TestDryRunWithoutRootShowsTheClientsOfARotation(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		trust := procedure.RotateAuthority{Phase: view.Trust}
+		trust := rotation.RotateAuthority{Phase: view.Trust}
 		assertShownWithoutRoot(g, trust)
 		pl, v, err := dryRun(g, trust, false)
 		require.NoError(g.T, err)
@@ -87,7 +88,7 @@ func TestDryRunWithoutRootPromisesOnlyWhatTheRunDoes(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		pl, v, err := dryRun(g, add, false)
 		require.NoError(g.T, err)
 		summary := strings.Join(strings.Fields(pl.Summary(v)), " ")
@@ -111,7 +112,7 @@ func TestDryRunWithoutRootShowsTheRepairOfAKey(t *testing.T) {
 	t.Parallel()
 	withWish(t, "", func(g *fake.Rig) {
 		g.PutFile(fake.Hosts[1], config.ServerKeyPath, "damaged")
-		assertShownWithoutRoot(g, procedure.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
+		assertShownWithoutRoot(g, membership.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()})
 	})
 }
 

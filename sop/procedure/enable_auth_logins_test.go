@@ -21,7 +21,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -59,7 +60,7 @@ func TestEnableAuthGivesEachPostgresClusterItsOwnUser(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Ask("pg_etcd_password: " + newPassword)
-		s.MustAs(watchingClients(s.Rig), procedure.EnableAuth{})
+		s.MustAs(watchingClients(s.Rig), auth.EnableAuth{})
 		require.True(s.T, s.Etcd().Auth)
 		for _, scope := range []string{"pg-test", "pg-sync"} {
 			require.Equal(s.T, &fake.User{Password: newPassword, Roles: []string{scope}}, s.Etcd().Users[scope])
@@ -73,7 +74,7 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
-		p, primary, replica := procedure.EnableAuth{}, fake.PgHosts[0], fake.PgHosts[1]
+		p, primary, replica := auth.EnableAuth{}, fake.PgHosts[0], fake.PgHosts[1]
 		open := g.World.Machines[replica]
 		open.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres"}}
 		open.Files[config.PatroniPath].Mode = 0o755
@@ -162,7 +163,7 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				withoutLogins(g)
 				c.change(g, g.World.Machines[replica])
-				r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, c.safeguard)
+				r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, c.safeguard)
 				require.Equal(t, replica, r.Host)
 				require.Contains(t, r.Found, c.found)
 				require.NotContains(t, r.Text(), newPassword)
@@ -175,7 +176,7 @@ func TestMissingPasswordIsNotADifferentOne(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		grants(g, "pg-test", "in-use", "/pg/pg-test/", authpb.READWRITE)
-		pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+		pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 		require.NoError(t, err)
 		require.Contains(t, pl.Text(v), "pg_etcd_password is not set")
 		require.NotContains(t, pl.Text(v), "already has the user")
@@ -192,7 +193,7 @@ func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Lay(file, "postgres", "postgres", 0o600, strings.ReplaceAll(m.Text(config.PatroniPath), "pg-test", "spare"))
 		m.Replace(file, "  password: 'hush'", "  username: chosen")
-		res := g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		res := g.MustAs(g.AsRoot(), auth.EnableAuth{})
 		require.Equal(t, newPassword, g.Etcd().Users["chosen"].Password)
 		require.Contains(t, m.Text(file), newPassword)
 		require.NotContains(t, strings.Join(textfmt.Strings(res.Plan.FollowUps()), "\n"), "patronictl")
@@ -216,10 +217,10 @@ func TestEnableAuthRefusesAnotherPasswordOfAnExistingUser(t *testing.T) {
 				withoutLogins(g)
 				grants(g, "pg-test", "in-use", "/pg/pg-test/", authpb.READWRITE)
 				c.prepare(g)
-				pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+				pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 				require.NoError(t, err)
 				require.Len(t, pl.Objections(v), 1)
-				r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "client-credentials")
+				r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, "client-credentials")
 				require.Equal(t, "etcd already has the user pg-test, with a different password than the one in "+c.source, r.Found)
 			})
 		})
@@ -236,17 +237,17 @@ func TestClientsKeepTheirLoginAfterARollback(t *testing.T) {
 		size := g.Etcd().DBSize
 		g.Etcd().DBSize = 300 << 20
 		op := g.AsRoot()
-		res, err := op.Do(procedure.EnableAuth{})
+		res, err := op.Do(auth.EnableAuth{})
 		require.ErrorContains(t, err, "Authentication is disabled again")
 		require.Contains(t, op.Transcript(), "only tested once authentication is enabled: the database is larger")
 		require.Equal(t, "in-use", g.Etcd().Users["pg-test"].Password)
 		require.Empty(t, g.LockedOutClients())
-		require.Contains(t, op.Printed(procedure.EnableAuth{}, res, err), "Pending: enable authentication")
+		require.Contains(t, op.Printed(auth.EnableAuth{}, res, err), "Pending: enable authentication")
 
 		g.Etcd().Users["pg-test"].Password = newPassword
 		g.Etcd().DBSize = size
 		op = watchingClients(g)
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		require.Empty(t, clientActs(op))
 	})
 }
@@ -265,7 +266,7 @@ func TestEnableAuthLetsLockedOutClientsIn(t *testing.T) {
 		enableAuthByHand(g)
 		require.Len(t, g.LockedOutClients(), 4)
 		op := g.AsRoot()
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		time.Sleep(fake.LoopWait)
 		require.Empty(t, g.LockedOutClients())
 		require.Equal(t, "reload Patroni "+fake.PgHosts[0], clientActs(op)[0], "the primary comes first")
@@ -283,7 +284,7 @@ func TestEnableAuthReloadsAPatroniThatDoesNotSeeTheLeader(t *testing.T) {
 		replica := g.World.Machines[fake.PgHosts[1]]
 		replica.Files[config.PatroniPath].Since = time.Now()
 		reloads := func() bool {
-			pl, _, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+			pl, _, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 			require.NoError(t, err)
 			return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == plan.StepReloadPatroni })
 		}
@@ -302,12 +303,12 @@ func TestEnableAuthLeavesWorkingClientsAlone(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
-		g.MustAs(g.AsRoot(), procedure.AddMember{Host: fake.Hosts[3]})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
+		g.MustAs(g.AsRoot(), membership.AddMember{Host: fake.Hosts[3]})
 		g.World.Machines[fake.PgHosts[1]].Files[config.PatroniPath].Since = time.Now()
 		time.Sleep(time.Second)
 		op := g.AsRoot()
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		require.Empty(t, clientActs(op))
 	})
 }
@@ -322,17 +323,17 @@ func TestEnableAuthKilledLocksNoClientOut(t *testing.T) {
 		whole, points := clone(0), 0
 		counting := whole.AsRoot()
 		counting.Runner.Point = func(p engine.Point) { points = p.N }
-		whole.MustAs(counting, procedure.EnableAuth{})
+		whole.MustAs(counting, auth.EnableAuth{})
 		require.Greater(t, points, 50)
 		for _, n := range fake.SweepPoints(g, points) {
 			cut := clone(n)
 			op := watchingClients(cut)
-			died, at, err := op.DieAt(n, procedure.EnableAuth{})
+			died, at, err := op.DieAt(n, auth.EnableAuth{})
 			require.NoError(t, err, op.Transcript())
 			require.True(t, died, "point %d", n)
 			require.Empty(t, cut.LockedOutClients(), "killed at %+v", at)
 			again := watchingClients(cut)
-			_, err = again.Do(procedure.EnableAuth{})
+			_, err = again.Do(auth.EnableAuth{})
 			require.NoError(t, err, "killed at %+v, then\n%s", at, again.Transcript())
 			require.True(t, cut.Etcd().Auth)
 			require.Empty(t, cut.LockedOutClients(), "killed at %+v", at)

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -34,7 +34,7 @@ func withAuth(g *fake.Rig, user string) {
 		g.World.Machines[h].Files[config.VIPManagerPath].Since = time.Now()
 	}
 	time.Sleep(time.Second)
-	g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+	g.MustAs(g.AsRoot(), auth.EnableAuth{})
 	time.Sleep(10 * time.Minute)
 }
 
@@ -65,9 +65,9 @@ func changedPasswords(g *fake.Rig, rootPassword string) []string {
 	op := g.AsRoot()
 	op.Site.Password = rootPassword
 	op.AllowOtherLogins()
-	_, v, err := op.Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+	_, v, err := op.Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 	require.NoError(g.T, err)
-	return procedure.ChangedPasswords(v)
+	return auth.ChangedPasswords(v)
 }
 
 func requirePasswords(g *fake.Rig, root, client string) {
@@ -98,7 +98,7 @@ func TestEnableAuthChangesPasswords(t *testing.T) {
 		infra := g.World.Machines[fake.InfraHost]
 		infra.Files[config.PatronictlInfraPath].Mode = 0o644
 
-		p, op := procedure.EnableAuth{}, withRootPassword(g, nextRoot)
+		p, op := auth.EnableAuth{}, withRootPassword(g, nextRoot)
 		pl, v, err := withRootPassword(g, nextRoot).Runner.ExplainFully(g.T.Context(), p)
 		require.NoError(t, err)
 		op.Runner.Expect, op.Runner.Ask = pl.Digest(v), nil
@@ -141,7 +141,7 @@ func TestAPasswordEndsWhilePatroniIsPaused(t *testing.T) {
 				wasPaused = isPaused()
 			}
 		}
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		require.True(t, wasPaused, op.Transcript())
 		require.False(t, isPaused())
 		require.Equal(t, nextClient, g.Etcd().Users["pg-test"].Password)
@@ -155,7 +155,7 @@ func TestPatroniIsNotPausedIfItCouldNotBeResumed(t *testing.T) {
 		_, isPaused := withRacingPatronis(g, "pg-test")
 		site{Rig: g}.put("/pg/pg-test/initialize", "1") // the identifier of another database
 		g.Ask("pg_etcd_password: " + nextClient)
-		g.Refusal(withRootPassword(g, fake.Secret), procedure.EnableAuth{}, "postgres-leader")
+		g.Refusal(withRootPassword(g, fake.Secret), auth.EnableAuth{}, "postgres-leader")
 		require.False(t, isPaused())
 	})
 }
@@ -170,7 +170,7 @@ func TestAutobasesVariablesGiveTheClientsTheirLogin(t *testing.T) {
 			g.World.Machines[h].Replace(config.VIPManagerPath, "etcd-password: \"hush\"\n", "")
 		}
 		g.Ask("patroni_etcd_username: patroni\npatroni_etcd_password: " + nextClient)
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
 		require.True(t, g.Etcd().Users["patroni"].Accepts(nextClient))
 		require.Empty(t, g.LockedOutClients())
 	})
@@ -192,12 +192,12 @@ func TestAPasswordIsPutBackIfAPatroniDoesNotFollowItsFile(t *testing.T) {
 					op.AllowOtherLogins()
 					return op
 				}
-				pl, v, err := asRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+				pl, v, err := asRoot().Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 				require.NoError(t, err)
 				op := asRoot()
 				op.Runner.Expect = pl.Digest(v) // the rollback is another plan, and needs no review
 
-				_, err = op.Do(procedure.EnableAuth{})
+				_, err = op.Do(auth.EnableAuth{})
 				require.ErrorContains(t, err, user+" has its former password again", op.Transcript())
 				require.Equal(t, former, g.Etcd().Users[user].Password)
 				require.False(t, isPaused())
@@ -215,7 +215,7 @@ func TestEnableAuthChangesThePasswordOfClientsThatLogInAsRoot(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "root")
 		g.Ask("etcd_root_password: " + nextRoot)
-		g.MustAs(withRootPassword(g, nextRoot), procedure.EnableAuth{})
+		g.MustAs(withRootPassword(g, nextRoot), auth.EnableAuth{})
 		require.Equal(t, map[string]*fake.User{"root": {Password: nextRoot, Roles: []string{"root"}}}, g.Etcd().Users)
 	})
 }
@@ -232,7 +232,7 @@ func TestEnableAuthEnablesAuthAndChangesAPasswordInOneRun(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		g.Ask("pg_etcd_password: " + nextClient)
-		g.MustAs(withRootPassword(g, fake.Secret), procedure.EnableAuth{})
+		g.MustAs(withRootPassword(g, fake.Secret), auth.EnableAuth{})
 		requirePasswords(g, fake.Secret, nextClient)
 	})
 }
@@ -248,7 +248,7 @@ func TestEnableAuthFinishesAChangeThatWasMadeOnlyInEtcd(t *testing.T) {
 		require.Equal(t, []string{"pg-test", "root"}, changedPasswords(g, nextRoot))
 		op := g.AsRoot()
 		op.Site.Password = nextRoot
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		time.Sleep(fake.LoopWait)
 		requirePasswords(g, nextRoot, nextClient)
 	})
@@ -262,7 +262,7 @@ func TestOutdatedPatronictlIsReportedAndRepaired(t *testing.T) {
 		g.World.Machines[fake.InfraHost].Replace(config.PatronictlInfraPath, fake.Secret, "outdated")
 		_, text := g.Status(g.AsRoot())
 		require.Contains(t, text, config.PatronictlInfraPath)
-		g.MustAs(g.AsRoot(), procedure.InstallClientEnv{})
+		g.MustAs(g.AsRoot(), auth.InstallClientEnv{})
 		requirePasswords(g, fake.Secret, "hush")
 		_, text = g.Status(g.AsRoot())
 		require.NotContains(t, text, config.PatronictlInfraPath)
@@ -277,9 +277,9 @@ func TestTheEnvironmentOnlyLogsIn(t *testing.T) {
 		for _, h := range fake.Hosts[:3] {
 			delete(g.World.Machines[h].Files, config.PassPath)
 		}
-		g.Refusal(withRootPassword(g, "mistyped"), procedure.EnableAuth{}, "auth")
-		g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "root-password") // it cannot log in with another password
-		g.MustAs(withRootPassword(g, fake.Secret), procedure.EnableAuth{})
+		g.Refusal(withRootPassword(g, "mistyped"), auth.EnableAuth{}, "auth")
+		g.Refusal(g.AsRoot(), auth.EnableAuth{}, "root-password") // it cannot log in with another password
+		g.MustAs(withRootPassword(g, fake.Secret), auth.EnableAuth{})
 		requirePasswords(g, nextRoot, "hush")
 	})
 }
@@ -291,12 +291,12 @@ func TestPasswordChangesOnlyWithConsent(t *testing.T) {
 		askPasswords(g, nextClient)
 		script := withRootPassword(g, nextRoot)
 		script.Runner.Ask = nil
-		r := g.Refusal(script, procedure.EnableAuth{}, "consent")
+		r := g.Refusal(script, auth.EnableAuth{}, "consent")
 		require.Regexp(t, "user pg-test is replaced.*user root is replaced", r.Found)
 
 		declining := withRootPassword(g, nextRoot)
 		declining.Runner.Ask = func(changes []string) error { return &plan.Refusal{Safeguard: "consent", Found: changes[0]} }
-		g.Refusal(declining, procedure.EnableAuth{}, "consent")
+		g.Refusal(declining, auth.EnableAuth{}, "consent")
 	})
 }
 
@@ -305,9 +305,9 @@ func TestEnableAuthRefusesAPasswordThatCannotWork(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withAuth(g, "pg-test")
 		g.Ask(`etcd_root_password: "next\n"`)
-		require.Contains(t, g.Refusal(withRootPassword(g, "next\n"), procedure.EnableAuth{}, "password-usable").Found, "line break")
+		require.Contains(t, g.Refusal(withRootPassword(g, "next\n"), auth.EnableAuth{}, "password-usable").Found, "line break")
 		askPasswords(g, strings.Repeat("x", 73))
-		require.Contains(t, g.Refusal(withRootPassword(g, nextRoot), procedure.EnableAuth{}, "password-usable").Found, "pg_etcd_password")
+		require.Contains(t, g.Refusal(withRootPassword(g, nextRoot), auth.EnableAuth{}, "password-usable").Found, "pg_etcd_password")
 	})
 }
 
@@ -338,14 +338,14 @@ func TestEnableAuthRefusesAPasswordThatAClientCannotGet(t *testing.T) {
 				withAuth(g, "pg-test")
 				g.Ask("pg_etcd_password: " + nextClient)
 				c.change(g, g.World.Machines[replica])
-				pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+				pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 				require.NoError(t, err)
 				var found []string
 				for _, r := range pl.Objections(v) {
 					found = append(found, r.Safeguard+": "+r.Found)
 				}
 				require.Regexp(t, c.safeguard+": .*"+c.found, strings.Join(found, "\n"))
-				_, err = g.AsRoot().Do(procedure.EnableAuth{})
+				_, err = g.AsRoot().Do(auth.EnableAuth{})
 				require.Error(t, err)
 				require.Len(t, g.Etcd().Users, 2)
 				require.NotContains(t, fmt.Sprint(g.ClientFiles()), nextClient)
@@ -363,7 +363,7 @@ func TestUnreadPasswordIsNotAnUnchangedOne(t *testing.T) {
 		for _, h := range fake.PgHosts {
 			g.World.Machines[h].PowerOff()
 		}
-		r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "password-change")
+		r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, "password-change")
 		require.Contains(t, r.Found, "no host of pg-test can be reached")
 	})
 }
@@ -379,12 +379,12 @@ func TestKilledPasswordChangeLocksNoClientOut(t *testing.T) {
 		whole, points := clone(0), 0
 		counting := withRootPassword(whole, nextRoot)
 		counting.Runner.Point = func(p engine.Point) { points = p.N }
-		whole.MustAs(counting, procedure.EnableAuth{})
+		whole.MustAs(counting, auth.EnableAuth{})
 		require.Greater(t, points, 90)
 		for i, n := range fake.SweepPoints(g, points) {
 			cut, wanted := clone(n), nextClient
 			op := withRootPassword(cut, nextRoot)
-			died, at, err := op.DieAt(n, procedure.EnableAuth{})
+			died, at, err := op.DieAt(n, auth.EnableAuth{})
 			require.NoError(t, err, op.Transcript())
 			require.True(t, died, "point %d", n)
 			require.Empty(t, cut.LockedOutClients(), "killed at %+v", at)
@@ -395,7 +395,7 @@ func TestKilledPasswordChangeLocksNoClientOut(t *testing.T) {
 				askPasswords(cut, wanted)
 			}
 			again := withRootPassword(cut, nextRoot)
-			_, err = again.Do(procedure.EnableAuth{})
+			_, err = again.Do(auth.EnableAuth{})
 			require.NoError(t, err, "killed at %+v, then\n%s", at, again.Transcript())
 			requirePasswords(cut, nextRoot, wanted)
 		}
@@ -412,12 +412,12 @@ func TestDefaultPasswordReplacesNoSecret(t *testing.T) {
 				withAuth(g, "pg-test")
 				g.Etcd().Auth = isOn
 				g.Ask("etcd_root_password: " + published)
-				r := g.Refusal(withRootPassword(g, published), procedure.EnableAuth{}, "root-password")
+				r := g.Refusal(withRootPassword(g, published), auth.EnableAuth{}, "root-password")
 				require.Contains(t, r.Found, "default password")
 				require.Equal(t, fake.Secret, g.Etcd().Users["root"].Password)
 
 				g.Waive = []string{"root-password"}
-				g.MustAs(withRootPassword(g, published), procedure.EnableAuth{})
+				g.MustAs(withRootPassword(g, published), auth.EnableAuth{})
 				require.Equal(t, published, g.Etcd().Users["root"].Password)
 			})
 		})

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/logins"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 )
 
 // envUsers configures etcdctl on the hosts to log in, with the password file.
@@ -28,7 +28,7 @@ func envUsers(g *fake.Rig, names ...string) {
 		m.Files[config.PassPath] = &fake.Node{Content: []byte(fake.Secret), Owner: "root", Group: "etcd", Mode: 0o640}
 		delete(m.Files, config.EnvPath)
 	}
-	g.Must(procedure.InstallClientEnv{})
+	g.Must(auth.InstallClientEnv{})
 }
 
 // clientUsers writes a user and password into the files of Patroni and vip-manager.
@@ -57,7 +57,7 @@ func grants(g *fake.Rig, user, password, prefix string, may authpb.Permission_Ty
 func TestEnableAuth(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		p := procedure.EnableAuth{}
+		p := auth.EnableAuth{}
 		g.Refusal(g.Operator(), p, "root-password")
 		op := g.AsRoot()
 		_, err := op.Do(p)
@@ -83,7 +83,7 @@ func TestEnableAuthWithAnotherRoot(t *testing.T) {
 		envUsers(g, fake.Hosts[:3]...)
 		g.Etcd().Users["root"] = &fake.User{Password: "forgotten"}
 		op := g.AsRoot()
-		_, err := op.Do(procedure.EnableAuth{})
+		_, err := op.Do(auth.EnableAuth{})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, &fake.User{Password: fake.Secret, Roles: []string{"root"}}, g.Etcd().Users["root"])
 	})
@@ -109,7 +109,7 @@ func TestEnableAuthWithClients(t *testing.T) {
 				c.prepare(g)
 				files := g.ClientFiles()
 				op := g.AsRoot()
-				g.MustAs(op, procedure.EnableAuth{})
+				g.MustAs(op, auth.EnableAuth{})
 				require.True(t, g.Etcd().Auth)
 				require.Equal(t, c.adds, strings.Contains(op.Transcript(), "add user pg"), op.Transcript())
 				require.Equal(t, files, g.ClientFiles())
@@ -130,7 +130,7 @@ func TestEnableAuthRefusesClientsWithoutAccess(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		p := procedure.EnableAuth{}
+		p := auth.EnableAuth{}
 		r := g.Refusal(g.AsRoot(), p, "client-credentials")
 		require.Contains(g.T, r.Found, "no user and password")
 		require.Empty(g.T, r.Risk, "it cannot be waived")
@@ -160,12 +160,12 @@ func TestEnableAuthWithAnOldPatroni(t *testing.T) {
 		clientUsers(g, "pg", "pg-secret")
 		grants(g, "pg", "pg-secret", "/pg/", authpb.READWRITE)
 		g.World.Machines[fake.PgHosts[0]].Patroni.Version = "4.1.0"
-		r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "patroni-version")
+		r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, "patroni-version")
 		require.Equal(g.T, fake.PgHosts[0], r.Host)
 		require.Contains(g.T, r.Found, "Patroni 4.1.0")
 		op := g.AsRoot()
 		op.Runner.Waive = []string{"patroni-version:" + fake.PgHosts[0]}
-		_, err := op.Do(procedure.EnableAuth{})
+		_, err := op.Do(auth.EnableAuth{})
 		require.ErrorContains(g.T, err, "no longer sees the leader key of pg-test in etcd", op.Transcript())
 		require.ErrorContains(g.T, err, "auth disable")
 	})
@@ -189,19 +189,19 @@ func TestEnableAuthWithClientsNotTold(t *testing.T) {
 		const unit = "/etc/systemd/system/patroni.service"
 		m.Lay(unit, "root", "root", 0o644, "[Service]\nUser=postgres\n")
 		m.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres", Path: unit}}
-		r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "clients-told")
+		r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, "clients-told")
 		require.Equal(g.T, m.Name, r.Host)
 		require.Equal(g.T, "patroni.service was started before /etc/patroni/patroni.yml was changed", r.Found)
 
 		waived := g.Clone(filepath.Join(fake.TempDir(g.T), "waived"))
 		op := waived.AsRoot()
 		op.Runner.Waive = []string{"clients-told:" + m.Name}
-		waived.MustAs(op, procedure.EnableAuth{})
+		waived.MustAs(op, auth.EnableAuth{})
 		require.Equal(g.T, []string{"restart vip-manager " + m.Name}, clientActs(op))
 
 		m.Replace(unit, "User=", "ExecReload=/bin/kill -s HUP $MAINPID\nUser=")
 		op = g.AsRoot()
-		g.MustAs(op, procedure.EnableAuth{})
+		g.MustAs(op, auth.EnableAuth{})
 		require.Equal(g.T, []string{"reload Patroni " + m.Name, "restart vip-manager " + m.Name}, clientActs(op))
 	})
 }
@@ -215,7 +215,7 @@ func TestPlanEnableAuthWithoutRoot(t *testing.T) {
 		grants(g, "pg", "pg-secret", "/pg/", authpb.READWRITE)
 		op := g.AsRoot()
 		op.Plain = true
-		plan, v, err := op.Runner.Explain(context.Background(), procedure.EnableAuth{})
+		plan, v, err := op.Runner.Explain(context.Background(), auth.EnableAuth{})
 		require.NoError(g.T, err)
 		require.Empty(g.T, plan.Objections(v))
 		require.Contains(g.T, plan.Text(v), "? client-credentials: ")
@@ -236,7 +236,7 @@ func TestEnableAuthAfterAnElection(t *testing.T) {
 		c.Leader, c.Since = 0, time.Now()
 		g.World.Mu.Unlock()
 		op := g.AsRoot()
-		_, err := op.Do(procedure.EnableAuth{})
+		_, err := op.Do(auth.EnableAuth{})
 		require.NoError(g.T, err, op.Transcript())
 		require.True(g.T, c.Auth)
 	})
@@ -254,14 +254,14 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 		grants(g, "pg", "another", "/pg/", authpb.READWRITE)
 		g.World.Violate = true
 		op := g.AsRoot()
-		_, err := op.Do(procedure.EnableAuth{})
+		_, err := op.Do(auth.EnableAuth{})
 		require.ErrorContains(g.T, err, "is locked out: Patroni on "+fake.PgHosts[0], op.Transcript())
 		require.ErrorContains(g.T, err, "Authentication is disabled again")
 		require.False(g.T, g.Etcd().Auth)
 		require.NotContains(g.T, err.Error(), "pg-secret")
 		g.Etcd().Users["pg"].Password = "pg-secret"
 		op = g.AsRoot()
-		_, err = op.Do(procedure.EnableAuth{})
+		_, err = op.Do(auth.EnableAuth{})
 		require.NoError(g.T, err, op.Transcript())
 	})
 }
@@ -272,7 +272,7 @@ func TestEnableAuthRefusesACommonNameAtTheGateway(t *testing.T) {
 		for _, h := range fake.Hosts[:3] {
 			g.ReplaceInConf(h, "client-transport-security: # certificates towards clients\n", "client-transport-security:\n  client-cert-auth: true\n")
 		}
-		require.Contains(g.T, g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "clients-accepted").Found, "common name")
+		require.Contains(g.T, g.Refusal(g.AsRoot(), auth.EnableAuth{}, "clients-accepted").Found, "common name")
 	})
 }
 
@@ -286,14 +286,14 @@ func TestEnableAuthKilled(t *testing.T) {
 		for n := 1; ; n++ {
 			cut := g.Clone(filepath.Join(fake.TempDir(g.T), fmt.Sprint(n)))
 			op := cut.AsRoot()
-			died, at, err := op.DieAt(n, procedure.EnableAuth{})
+			died, at, err := op.DieAt(n, auth.EnableAuth{})
 			require.NoError(g.T, err, op.Transcript())
 			if !died {
 				require.Greater(g.T, n, 10)
 				break
 			}
 			again := cut.AsRoot()
-			_, err = again.Do(procedure.EnableAuth{})
+			_, err = again.Do(auth.EnableAuth{})
 			require.NoError(g.T, err, "killed at %+v, then\n%s", at, again.Transcript())
 			c := cut.Etcd()
 			require.True(g.T, c.Auth)
@@ -333,17 +333,17 @@ func TestEnableAuthWithAClientThatIsRoot(t *testing.T) {
 		clientUsers(g, "root", "pg-secret")
 		g.Etcd().Users["root"] = &fake.User{Password: "pg-secret", Roles: []string{"root"}}
 		g.Etcd().Roles["root"] = []*authpb.Permission{}
-		r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "client-credentials")
+		r := g.Refusal(g.AsRoot(), auth.EnableAuth{}, "client-credentials")
 		require.Contains(t, r.Found, "a different password than the one root will get")
 		asRoot := func() *fake.Operator {
 			op := g.AsRoot()
 			op.Site.Password = "pg-secret"
 			return op
 		}
-		g.Refusal(asRoot(), procedure.EnableAuth{}, "consent") // etcd.pass has another password
+		g.Refusal(asRoot(), auth.EnableAuth{}, "consent") // etcd.pass has another password
 		op := asRoot()
 		op.Runner.Ask = func([]string) error { return nil }
-		_, err := op.Do(procedure.EnableAuth{})
+		_, err := op.Do(auth.EnableAuth{})
 		require.NoError(t, err, op.Transcript())
 		require.NotContains(t, op.Transcript(), "pg-secret")
 		require.Contains(t, op.Transcript(), "has a different password than the one given for root, and is overwritten")
@@ -359,7 +359,7 @@ func TestEnableAuthWhereTheListIsRootsAlone(t *testing.T) {
 		for _, h := range fake.Hosts[:3] {
 			g.World.Machines[h].Proc.Version = "3.6.9"
 		}
-		require.Contains(g.T, g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "auth-version").Found, "etcd 3.6.9")
+		require.Contains(g.T, g.Refusal(g.AsRoot(), auth.EnableAuth{}, "auth-version").Found, "etcd 3.6.9")
 	})
 }
 
@@ -375,7 +375,7 @@ func TestEnableAuthReadsPatronisVariables(t *testing.T) {
 		m.Replace(config.PatroniPath, "username: 'pg'", "username:")
 		refusalWith := func(env ...string) string {
 			m.Reloaded = map[string]host.Unit{config.PatroniUnit: {Env: env}}
-			pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+			pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), auth.EnableAuth{})
 			require.NoError(g.T, err)
 			for _, r := range pl.Objections(v) {
 				if r.Safeguard == "client-credentials" {

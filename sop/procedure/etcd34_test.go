@@ -9,11 +9,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/wayback"
 )
 
 func TestUpgradeFrom34NamesOnlyAWayBackThatExists(t *testing.T) {
-	upgrade := procedure.Upgrade{Version: "3.5.35"}
+	upgrade := maintenance.Upgrade{Version: "3.5.35"}
 	for voters, giveUp := range map[int]string{1: "", 3: "upgrade 3.4.23 -downgrade"} {
 		fake.InFakeTime(t, voters, func(g *fake.Rig) {
 			g.Runs("3.4.23")
@@ -22,19 +24,19 @@ func TestUpgradeFrom34NamesOnlyAWayBackThatExists(t *testing.T) {
 			require.NoError(t, err)
 			require.Contains(t, began.WarningTexts(), "once the last member runs 3.5.35, there is no way back to 3.4.23")
 			require.Equal(t, giveUp, began.GiveUp.String())
-			require.Equal(t, giveUp != "", procedure.WayBackOf(upgrade, began, began, g.LookAtHosts()).Command.IsCall())
+			require.Equal(t, giveUp != "", wayback.WayBackOf(upgrade, began, began, g.LookAtHosts()).Command.IsCall())
 
 			g.Must(upgrade)
 			require.ErrorContains(t, guard.SnapshotFresh(g.LookAtHosts()), "before the upgrade", "the next one saves its own")
 			require.Equal(t, fake.RunningText("3.5.35", voters), g.Running())
-			require.False(t, procedure.WayBackOf(upgrade, began, began, g.LookAtHosts()).Command.IsCall())
+			require.False(t, wayback.WayBackOf(upgrade, began, began, g.LookAtHosts()).Command.IsCall())
 		})
 	}
 }
 
 func TestPackagePuts34Back(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		upgrade := procedure.Upgrade{Version: "3.5.35"}
+		upgrade := maintenance.Upgrade{Version: "3.5.35"}
 		g.Runs("3.4.23")
 		g.UpWith()
 		g.Must(upgrade)
@@ -42,7 +44,7 @@ func TestPackagePuts34Back(t *testing.T) {
 		g.StopEtcd(fake.Hosts[2])
 		g.World.Machines[fake.Hosts[2]].Version = "3.4.23"
 
-		g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.4.23", Down: true}, "known-version")
+		g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.4.23", Down: true}, "known-version")
 		require.Empty(t, g.Must(upgrade).Plan.GiveUp.String())
 		require.Equal(t, fake.RunningText("3.5.35", 3), g.Running())
 	})
@@ -52,10 +54,10 @@ func TestWhat34CannotDoIsRefusedFirst(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Runs("3.4.23")
 		g.UpWith()
-		require.Contains(t, g.Refused(g.Operator(), procedure.EnableAuth{}, "known-version").Hint.String(), "upgrade 3.5.37")
+		require.Contains(t, g.Refused(g.Operator(), auth.EnableAuth{}, "known-version").Hint.String(), "upgrade 3.5.37")
 
 		g.Etcd().Auth = true
-		r := g.Refusal(g.AsRoot(), procedure.Upgrade{Version: "3.5.35"}, "known-version")
+		r := g.Refusal(g.AsRoot(), maintenance.Upgrade{Version: "3.5.35"}, "known-version")
 		require.Contains(t, r.Hint.String(), "etcdctl auth disable")
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -87,7 +87,7 @@ func TestAKilledRepairLosesNoRows(t *testing.T) {
 
 // A mutant is startCluster with a mistake in its steps.
 type mutant struct {
-	procedure.StartCluster
+	lifecycle.StartCluster
 	mutate func(s *plan.Step)
 }
 

@@ -18,7 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -27,7 +28,7 @@ type shop struct{ site }
 
 var (
 	shopHosts = []string{"10.10.10.41", "10.10.10.42", "10.10.10.43"}
-	pauseShop = procedure.PausePatroni{Scope: "shop"}
+	pauseShop = lifecycle.PausePatroni{Scope: "shop"}
 )
 
 func (s shop) machine(n int) *fake.Machine { return s.World.Machines[shopHosts[n]] }
@@ -307,7 +308,7 @@ func TestRowsAreGivenUpOnlyWithConsent(t *testing.T) {
 			test(s)
 		})
 	}
-	for _, repair := range []plan.Procedure{startAll, startCluster, procedure.RepairMember{Hosts: startAll.Hosts}} {
+	for _, repair := range []plan.Procedure{startAll, startCluster, membership.RepairMember{Hosts: startAll.Hosts}} {
 		withDeadPrimary(repair.String(), func(s shop) {
 			printed, status := s.run(repair)
 			require.Equal(s.T, 1, status)

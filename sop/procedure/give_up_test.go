@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -22,7 +22,7 @@ func TestGiveUpKeepsTheUsersInventoryEntries(t *testing.T) {
 		g.UpWith()
 		before := strings.Replace(fake.InventoryText(6, "", ""), "        "+fake.Hosts[4]+": { etcd_seq: 5 } # host 5\n", "", 1)
 		g.Write(before)
-		g.KillAtNth(procedure.AddMember{Host: strings.Join(fake.Hosts[3:6], ",")}, "promote to voter", 2)
+		g.KillAtNth(membership.AddMember{Host: strings.Join(fake.Hosts[3:6], ",")}, "promote to voter", 2)
 		require.Contains(t, g.Read(), fake.Hosts[4])
 		untouched := g.World.Machines[fake.Hosts[5]].UnitFiles()
 
@@ -40,7 +40,7 @@ func TestGiveUpKeepsAVoterThatSomebodyElseHasAdded(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
 		for _, p := range []plan.Procedure{
-			procedure.AddMember{Host: fake.Hosts[4] + "," + fake.Hosts[5]}, fake.Replace(1, 5), fake.To(2, 3, 5),
+			membership.AddMember{Host: fake.Hosts[4] + "," + fake.Hosts[5]}, fake.Replace(1, 5), fake.To(2, 3, 5),
 		} {
 			_, v, err := g.Operator().Runner.Explain(g.T.Context(), p)
 			require.NoError(t, err)

@@ -18,7 +18,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -181,44 +187,44 @@ func procedureOf(g *fake.Rig, d *datadriven.TestData) plan.Procedure {
 	}
 	switch verb {
 	case "addMember":
-		return procedure.AddMember{Host: subject}
+		return membership.AddMember{Host: subject}
 	case "removeMember":
-		return procedure.RemoveMember{Host: subject, Stamp: stamp}
+		return membership.RemoveMember{Host: subject, Stamp: stamp}
 	case "replaceMember":
-		return procedure.ReplaceMember{Old: subject, New: d.CmdArgs[2].Key, Stamp: stamp}
+		return membership.ReplaceMember{Old: subject, New: d.CmdArgs[2].Key, Stamp: stamp}
 	case "migrate":
-		return procedure.Migrate{Hosts: strings.Split(subject, "+"), Stamp: stamp, Patient: true}
+		return membership.Migrate{Hosts: strings.Split(subject, "+"), Stamp: stamp, Patient: true}
 	case "upgrade":
-		return procedure.Upgrade{Version: subject, Down: flag("downgrade") != nil, Soak: plan.Soak}
+		return maintenance.Upgrade{Version: subject, Down: flag("downgrade") != nil, Soak: plan.Soak}
 	case "moveLeader":
 		if subject != "" {
-			return procedure.MoveLeadership{To: subject}
+			return maintenance.MoveLeadership{To: subject}
 		}
 		leader, _ := g.Look().Leader()
-		return procedure.MoveLeadership{From: view.HostOfURL(leader.PeerURLs[0])}
+		return maintenance.MoveLeadership{From: view.HostOfURL(leader.PeerURLs[0])}
 	case "defrag":
-		return procedure.Defragment{Least: procedure.LeastWin, Soak: plan.Soak}
+		return maintenance.Defragment{Least: maintenance.LeastWin, Soak: plan.Soak}
 	case "rotateCerts":
 		for _, a := range d.CmdArgs {
 			if a.Key == "ca" {
-				return procedure.RotateAuthority{Phase: view.CAPhase(a.Vals[0]), Clients: flag("clients") != nil, Soak: plan.Soak, Stamp: stamp}
+				return rotation.RotateAuthority{Phase: view.CAPhase(a.Vals[0]), Clients: flag("clients") != nil, Soak: plan.Soak, Stamp: stamp}
 			}
 		}
-		return procedure.RotateCerts{Since: time.Now(), Soak: plan.Soak}
+		return rotation.RotateCerts{Since: time.Now(), Soak: plan.Soak}
 	case "enableAuth":
 		envUsers(g, fake.Hosts[:3]...)
-		return procedure.EnableAuth{}
+		return auth.EnableAuth{}
 	case "compact":
 		if subject == "keep" {
-			return procedure.Compact{Revision: g.Look().Revision() - 10, Keep: 10}
+			return maintenance.Compact{Revision: g.Look().Revision() - 10, Keep: 10}
 		}
-		return procedure.Compact{Revision: int64(fake.Atoi(subject))}
+		return maintenance.Compact{Revision: int64(fake.Atoi(subject))}
 	case "alarm:disarm":
-		return procedure.DisarmAlarm{}
+		return maintenance.DisarmAlarm{}
 	case "restart":
-		return procedure.Restart{Since: time.Now(), Soak: plan.Soak}
+		return maintenance.Restart{Since: time.Now(), Soak: plan.Soak}
 	case "reloadConfig":
-		p := procedure.ReloadConfig{}
+		p := rollout.ReloadConfig{}
 		for _, a := range d.CmdArgs[1:] {
 			if a.Key == "only" {
 				p.Only = a.Vals
@@ -227,15 +233,15 @@ func procedureOf(g *fake.Rig, d *datadriven.TestData) plan.Procedure {
 		}
 		return p
 	case "createCluster":
-		return procedure.CreateCluster{Clean: flag("clean"), Safeguard: flag("safeguard"), Token: "etcd-20260102T150405Z-0123456789abcdef", Stamp: stamp}
+		return lifecycle.CreateCluster{Clean: flag("clean"), Safeguard: flag("safeguard"), Token: "etcd-20260102T150405Z-0123456789abcdef", Stamp: stamp}
 	case "destroyCluster":
-		return procedure.DestroyCluster{Clean: flag("clean"), Safeguard: flag("safeguard"), Stamp: stamp}
+		return lifecycle.DestroyCluster{Clean: flag("clean"), Safeguard: flag("safeguard"), Stamp: stamp}
 	case "purgeCluster":
-		return procedure.PurgeCluster{}
+		return lifecycle.PurgeCluster{}
 	case "purgeHost":
-		return procedure.PurgeHost{Host: subject}
+		return lifecycle.PurgeHost{Host: subject}
 	case "snapshot":
-		p := procedure.Snapshot{File: subject, Since: time.Now()}
+		p := backup.Snapshot{File: subject, Since: time.Now()}
 		if subject == "survivors" {
 			p.File, p.Survivors = "s.db", true
 		}
@@ -245,7 +251,7 @@ func procedureOf(g *fake.Rig, d *datadriven.TestData) plan.Procedure {
 		p.Token, p.Stamp = "etcd-restore-20260102T150405Z-0123456789abcdef", stamp
 		return p
 	case "clientEnv":
-		return procedure.InstallClientEnv{}
+		return auth.InstallClientEnv{}
 	}
 	g.T.Fatalf("%s: unknown procedure %s", d.Pos, verb)
 	return nil
@@ -260,7 +266,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		}
 	}
 	op := g.Operator()
-	if _, auth := p.(procedure.EnableAuth); auth {
+	if _, auth := p.(auth.EnableAuth); auth {
 		op = g.AsRoot()
 	}
 	switch d.Cmd {
@@ -295,7 +301,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 			pl.Needs = nil
 		}
 		text := pl.Text(v)
-		if _, ok := p.(procedure.RotateAuthority); ok { // the transferee depends on timing
+		if _, ok := p.(rotation.RotateAuthority); ok { // the transferee depends on timing
 			text = heirPattern.ReplaceAllString(text, "move-leader HEIR")
 		}
 		if pl.Consent != nil {

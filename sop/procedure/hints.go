@@ -10,9 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// restartHint returns a hint if no member responds but a quorum of the members still have their
+// RestartHint returns a hint if no member responds but a quorum of the members still have their
 // data. The cluster then only has to be started, not restored or created again.
-func restartHint(v view.View) advice.Text {
+func RestartHint(v view.View) advice.Text {
 	if v.Exists() || health.TooManyMoved(v) {
 		return advice.Text{}
 	}
@@ -55,10 +55,10 @@ func movedClusterHint(v view.View) string {
 		"add the hosts of its current members to the inventory"
 }
 
-func statusHint() advice.Text { return advice.Say("to diagnose the cluster: %s", advice.Status()) }
+func StatusHint() advice.Text { return advice.Say("to diagnose the cluster: %s", advice.Status()) }
 
-func listMembersHint() advice.Text { return advice.Say("to list the members: %s", advice.Status()) }
+func ListMembersHint() advice.Text { return advice.Say("to list the members: %s", advice.Status()) }
 
 func statusOrCreateHint() advice.Text {
-	return statusHint().Add("; to create a new cluster: %s", advice.Run(advice.TargetCreateCluster))
+	return StatusHint().Add("; to create a new cluster: %s", advice.Run(advice.TargetCreateCluster))
 }

@@ -24,7 +24,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -34,7 +35,7 @@ func TestDefragment(t *testing.T) {
 		g.UpWith()
 		g.Lead(fake.Hosts[1])
 		time.Sleep(time.Second)
-		p := procedure.Defragment{Least: procedure.LeastWin, Soak: 20 * time.Second}
+		p := maintenance.Defragment{Least: maintenance.LeastWin, Soak: 20 * time.Second}
 		res := g.Must(p)
 		require.True(g.T, res.Plan.Empty(), "nothing is unused")
 		require.Len(g.T, res.Plan.WarningTexts(), 3, "and it is said how much there is")
@@ -53,7 +54,7 @@ func TestDefragment(t *testing.T) {
 		require.EqualValues(g.T, fake.LeftUnused, g.Etcd().Unused[g.IDOn(fake.Hosts[1])])
 		g.NothingToDo(p)
 
-		g.Must(procedure.Defragment{Least: 1 << 20})
+		g.Must(maintenance.Defragment{Least: 1 << 20})
 		require.Equal(g.T, []string{fake.Hosts[0], fake.Hosts[1], fake.Hosts[2]}, g.Did("defrag"))
 	})
 }
@@ -72,7 +73,7 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 				time.AfterFunc(fake.DefragTime/2, func() { g.World.Machines[fake.Hosts[0]].Kill() })
 			}
 		}
-		_, err := op.Do(procedure.Defragment{Least: procedure.LeastWin})
+		_, err := op.Do(maintenance.Defragment{Least: maintenance.LeastWin})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "voters-answer", r.Safeguard)
@@ -82,7 +83,7 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 		g.World.Machines[fake.Hosts[0]].Start(time.Now())
 		g.World.Mu.Unlock()
 		time.Sleep(6 * time.Second)
-		g.Must(procedure.Defragment{Least: procedure.LeastWin})
+		g.Must(maintenance.Defragment{Least: maintenance.LeastWin})
 		require.ElementsMatch(g.T, fake.Hosts[:3], g.Did("defrag"))
 		require.Equal(g.T, fake.Hosts[1], g.Did("defrag")[0])
 	})
@@ -94,7 +95,7 @@ func TestDefragmentIncludesAMemberWithAnOldSizeInUse(t *testing.T) {
 		g.UpWith()
 		g.Waste(500<<20, fake.Hosts[:3]...)
 		g.Etcd().OverstatesUse = g.IDOn(fake.Hosts[1])
-		g.Must(procedure.Defragment{Least: procedure.LeastWin})
+		g.Must(maintenance.Defragment{Least: maintenance.LeastWin})
 		require.ElementsMatch(g.T, fake.Hosts[:3], g.Did("defrag"))
 	})
 }
@@ -113,11 +114,11 @@ func TestDefragmentBeginsToPay(t *testing.T) {
 				g.Waste(500<<20, fake.Hosts[2])
 			}
 		}
-		_, err := op.Do(procedure.Defragment{Least: procedure.LeastWin})
+		_, err := op.Do(maintenance.Defragment{Least: maintenance.LeastWin})
 		require.ErrorContains(g.T, err, "the goal is not reached: ")
 		require.ErrorContains(g.T, err, "defragment "+fake.Hosts[2])
 		require.Equal(g.T, []string{fake.Hosts[1]}, g.Did("defrag"))
-		g.Must(procedure.Defragment{Least: procedure.LeastWin})
+		g.Must(maintenance.Defragment{Least: maintenance.LeastWin})
 		require.Equal(g.T, []string{fake.Hosts[1], fake.Hosts[2]}, g.Did("defrag"))
 	})
 }
@@ -139,10 +140,10 @@ func TestDefragmentWithoutAnAnswer(t *testing.T) {
 				})
 			}
 		}
-		_, err := op.Do(procedure.Defragment{Least: procedure.LeastWin})
+		_, err := op.Do(maintenance.Defragment{Least: maintenance.LeastWin})
 		require.Error(g.T, err)
 		require.Len(g.T, g.Etcd().Busy, 1, "it goes on without us")
-		g.Must(procedure.Defragment{Least: procedure.LeastWin})
+		g.Must(maintenance.Defragment{Least: maintenance.LeastWin})
 		require.Equal(g.T, []string{fake.Hosts[1]}, g.Did("defrag"), "once")
 		require.Empty(g.T, g.Etcd().Busy)
 	})
@@ -150,7 +151,7 @@ func TestDefragmentWithoutAnAnswer(t *testing.T) {
 
 func TestDefragmentRefusals(t *testing.T) {
 	testenv.Slow(t)
-	p := procedure.Defragment{Least: procedure.LeastWin}
+	p := maintenance.Defragment{Least: maintenance.LeastWin}
 	for _, c := range []struct {
 		name, safeguard string
 		spoil           func(g *fake.Rig)
@@ -189,7 +190,7 @@ func TestDefragmentRefusals(t *testing.T) {
 			require.Len(g.T, slices.Compact(slices.Sorted(slices.Values(g.Did("defrag")))), 3)
 
 			g.Waste(2<<20, fake.Hosts[:3]...)
-			all := procedure.Defragment{} // as the hint of alarm:disarm suggests
+			all := maintenance.Defragment{} // as the hint of alarm:disarm suggests
 			g.Must(all)
 			g.NothingToDo(all)
 		})
@@ -200,22 +201,22 @@ func TestCompact(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Revisions(100)
-		g.Refusal(g.Operator(), procedure.Compact{Revision: 5000}, "past-revision")
-		res := g.Must(procedure.Compact{Revision: 90, Keep: 10})
+		g.Refusal(g.Operator(), maintenance.Compact{Revision: 5000}, "past-revision")
+		res := g.Must(maintenance.Compact{Revision: 90, Keep: 10})
 		require.Equal(g.T, int64(90), g.Etcd().Compacted)
 		require.Contains(g.T, strings.Join(res.Plan.WarningTexts(), "\n"), "7 open watches, 1 of them lagging")
-		g.NothingToDo(procedure.Compact{Revision: 90, Keep: 10})
-		g.NothingToDo(procedure.Compact{Revision: 50})
-		res = g.Must(procedure.Compact{Revision: -5, Keep: 1000})
+		g.NothingToDo(maintenance.Compact{Revision: 90, Keep: 10})
+		g.NothingToDo(maintenance.Compact{Revision: 50})
+		res = g.Must(maintenance.Compact{Revision: -5, Keep: 1000})
 		require.True(g.T, res.Plan.Empty())
 		require.Contains(g.T, res.Plan.WarningTexts()[0], "no older history")
 		require.Equal(g.T, int64(90), g.Etcd().Compacted)
 		// Compaction works under a NOSPACE alarm, for which it is the remedy, but not under
 		// CORRUPT.
 		g.Etcd().Alarms[g.IDOn(fake.Hosts[0])] = "NOSPACE"
-		g.Must(procedure.Compact{Revision: 95})
+		g.Must(maintenance.Compact{Revision: 95})
 		g.Etcd().Alarms[g.IDOn(fake.Hosts[0])] = "CORRUPT"
-		g.Refusal(g.Operator(), procedure.Compact{Revision: 99}, "no-alarm")
+		g.Refusal(g.Operator(), maintenance.Compact{Revision: 99}, "no-alarm")
 	})
 }
 
@@ -234,7 +235,7 @@ func TestCompactWithoutAnAnswer(t *testing.T) {
 		}
 		op := g.Operator()
 		op.Site.Deadlines[plan.Rewriting] = 5 * time.Second
-		_, err := op.Do(procedure.Compact{Revision: 90})
+		_, err := op.Do(maintenance.Compact{Revision: 90})
 		require.NoError(g.T, err, op.Transcript())
 		require.True(g.T, lost)
 		require.Len(g.T, g.Did("compact"), 2)
@@ -244,7 +245,7 @@ func TestCompactWithoutAnAnswer(t *testing.T) {
 func TestDisarmAlarm(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		p := procedure.DisarmAlarm{}
+		p := maintenance.DisarmAlarm{}
 		g.NothingToDo(p)
 		c := g.Etcd()
 		full := func(size, unused int64) {
@@ -259,7 +260,7 @@ func TestDisarmAlarm(t *testing.T) {
 		full(1<<30, 7<<30)
 		r = g.Refusal(g.Operator(), p, "alarm-cause")
 		require.Contains(g.T, r.Hint.String(), "defrag")
-		require.Equal(g.T, "! NOSPACE", strings.SplitN(procedure.AlarmsOf(g.Look()).Text(), ",", 2)[0])
+		require.Equal(g.T, "! NOSPACE", strings.SplitN(maintenance.AlarmsOf(g.Look()).Text(), ",", 2)[0])
 		// Any full backend would raise the alarm again, whichever member raised it first.
 		full(1<<30, 0)
 		g.Waste(7<<30, fake.Hosts[2])
@@ -285,7 +286,7 @@ func TestDisarmAlarm(t *testing.T) {
 func TestDisarmCorrupt(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		p, c := procedure.DisarmAlarm{}, g.Etcd()
+		p, c := maintenance.DisarmAlarm{}, g.Etcd()
 		c.Alarms[0], c.Hashes[g.IDOn(fake.Hosts[2])] = "CORRUPT", 1
 		r := g.Refusal(g.Operator(), p, "alarm-cause")
 		require.Contains(g.T, r.Found, "no majority")
@@ -364,16 +365,16 @@ func TestFullWithOneDead(t *testing.T) {
 		c.DBSize = 8 << 30
 		g.Waste(7<<30, fake.Hosts[:3]...)
 		c.Alarms[g.IDOn(fake.Hosts[1])] = "NOSPACE"
-		g.Refusal(g.Operator(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, "no-alarm")
+		g.Refusal(g.Operator(), membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}, "no-alarm")
 		g.World.Machines[fake.Hosts[2]].PowerOff()
 		time.Sleep(2 * time.Second)
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Defragment{}, "voters-answer").Hint.String(), "removeMember "+fake.Hosts[2])
+		require.Contains(g.T, g.Refusal(g.Operator(), maintenance.Defragment{}, "voters-answer").Hint.String(), "removeMember "+fake.Hosts[2])
 		op := g.Operator()
 		op.Runner.Waive = []string{"references-reachable"}
-		_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		require.NoError(g.T, err, op.Transcript())
-		g.Must(procedure.Defragment{})
+		g.Must(maintenance.Defragment{})
 		c.DBSize = 1 << 30
-		g.Must(procedure.DisarmAlarm{})
+		g.Must(maintenance.DisarmAlarm{})
 	})
 }

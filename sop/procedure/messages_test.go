@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestRestoreDoesNotCountTheLockAsLost(t *testing.T) {
@@ -53,7 +54,7 @@ func TestAdviceAboutPigstyIsForItsSites(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
-		op, p := g.Operator(), procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+		op, p := g.Operator(), membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 		res, err := op.Do(p)
 		require.NoError(t, err)
 		require.Contains(t, op.Printed(p, res, nil), "Pigsty's etcd-rm.yml")
@@ -72,7 +73,7 @@ func TestFollowUpIsPrintedOnce(t *testing.T) {
 		g.UpWith()
 		g.World.Machines[fake.Hosts[3]].PowerOff()
 		time.Sleep(6 * time.Second)
-		op, p := g.Operator(), procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+		op, p := g.Operator(), membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 		res, err := op.Do(p)
 		require.NoError(t, err)
 		printed := op.Printed(p, res, nil)
@@ -87,8 +88,8 @@ func TestManualCommandsKeepAnExistingDirectory(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		envUsers(g, fake.Hosts[:3]...)
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
-		pl, v, err := g.AsRoot().Runner.Explain(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
+		pl, v, err := g.AsRoot().Runner.Explain(g.T.Context(), membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(t, err)
 		text := pl.Text(v)
 		require.Contains(t, text, "test -d /etc/etcd || install -d -o root -g root -m 0755 /etc/etcd")

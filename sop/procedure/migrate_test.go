@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -58,7 +58,7 @@ func watchOver(g *fake.Rig, op *fake.Operator, least int) {
 				}
 			}
 			require.GreaterOrEqual(g.T, n.Spare(), least, "to spare after %s", r.Act)
-			require.LessOrEqual(g.T, n.Voters, procedure.MaxVoters, "voters after %s", r.Act)
+			require.LessOrEqual(g.T, n.Voters, membership.MaxVoters, "voters after %s", r.Act)
 			require.LessOrEqual(g.T, len(c.Members)-n.Voters, 1, "learners after %s", r.Act)
 			for _, h := range fake.Hosts {
 				living := 0
@@ -202,7 +202,7 @@ func TestMigrateGivesThePatch(t *testing.T) {
 		fake.InFakeTime(t, n, func(g *fake.Rig) {
 			g.UpWith()
 			before := g.Read()
-			p := procedure.Migrate{Hosts: fake.Hosts[n : 2*n], Stamp: fake.StampNow(), Patient: true}
+			p := membership.Migrate{Hosts: fake.Hosts[n : 2*n], Stamp: fake.StampNow(), Patient: true}
 			op := g.Operator()
 			op.Site.Edit = "patch"
 			plan, v, err := op.Runner.Explain(context.Background(), p)
@@ -287,10 +287,10 @@ func TestMigrateRefused(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.Refusal(g.Operator(), procedure.Migrate{}, "valid-hosts")
-		g.Refusal(g.Operator(), procedure.Migrate{Hosts: []string{""}}, "valid-hosts")
+		g.Refusal(g.Operator(), membership.Migrate{}, "valid-hosts")
+		g.Refusal(g.Operator(), membership.Migrate{Hosts: []string{""}}, "valid-hosts")
 		g.Refusal(g.Operator(), fake.To(4, 5, 4), "valid-hosts")
-		g.Refusal(g.Operator(), procedure.Migrate{Hosts: []string{fake.Hosts[3], "a b", fake.Hosts[4]}}, "valid-host"+"s")
+		g.Refusal(g.Operator(), membership.Migrate{Hosts: []string{fake.Hosts[3], "a b", fake.Hosts[4]}}, "valid-host"+"s")
 		g.Refusal(g.Operator(), fake.To(3, 1, 2), "new-hosts")
 		g.Refusal(g.Operator(), fake.To(4), "enough-hosts")
 		g.Refusal(g.Operator(), fake.To(2), "enough-hosts")
@@ -513,9 +513,9 @@ func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
 			g.KillAt(fake.To(4, 5, 6), "disable the unit")
 			gone := slices.DeleteFunc(slices.Clone(fake.Hosts[:3]), func(h string) bool { return slices.Contains(voterHosts(g), h) })
 			require.Len(g.T, gone, 1)
-			r := g.Refusal(g.Operator(), procedure.AddMember{Host: gone[0]}, "blank-host")
+			r := g.Refusal(g.Operator(), membership.AddMember{Host: gone[0]}, "blank-host")
 			require.Contains(g.T, r.Hint.String(), "removeMember "+gone[0])
-			p := procedure.Migrate{Hosts: []string{gone[0], fake.Hosts[4], fake.Hosts[5]}, Stamp: fake.StampNow(), Patient: true}
+			p := membership.Migrate{Hosts: []string{gone[0], fake.Hosts[4], fake.Hosts[5]}, Stamp: fake.StampNow(), Patient: true}
 			op := g.Operator()
 			if elsewhere {
 				op = unaware(g)
@@ -544,11 +544,11 @@ func TestMigrateToEnough(t *testing.T) {
 	})
 	fake.InFakeTime(t, 1, func(g *fake.Rig) { // members added today, but by completed runs
 		g.UpWith()
-		g.Must(procedure.AddMember{Host: fake.Hosts[1]})
-		g.Must(procedure.AddMember{Host: fake.Hosts[2]})
+		g.Must(membership.AddMember{Host: fake.Hosts[1]})
+		g.Must(membership.AddMember{Host: fake.Hosts[2]})
 		g.Refusal(g.Operator(), fake.To(4), "enough-hosts")
 	})
-	for _, p := range []procedure.Migrate{{Hosts: fake.Hosts[1:2]}, {Hosts: fake.Hosts[2:3]}} {
+	for _, p := range []membership.Migrate{{Hosts: fake.Hosts[1:2]}, {Hosts: fake.Hosts[2:3]}} {
 		for _, elsewhere := range []bool{false, true} {
 			fake.InFakeTime(t, 1, func(g *fake.Rig) {
 				g.UpWith()
@@ -558,7 +558,7 @@ func TestMigrateToEnough(t *testing.T) {
 				if elsewhere {
 					op = unaware(g)
 				}
-				p := procedure.Migrate{Hosts: p.Hosts, Stamp: fake.StampNow(), Patient: true}
+				p := membership.Migrate{Hosts: p.Hosts, Stamp: fake.StampNow(), Patient: true}
 				_, err := op.Do(p)
 				require.NoError(g.T, err, op.Transcript())
 				require.Equal(g.T, p.Hosts, voterHosts(g))
@@ -584,13 +584,13 @@ func TestRelocationBatches(t *testing.T) {
 				if left < 1 {
 					continue
 				}
-				r := procedure.Relocation{Targets: list(left, "t"), Joining: list(come, "c"), Leaving: list(leave, "l")}
+				r := membership.Relocation{Targets: list(left, "t"), Joining: list(come, "c"), Leaving: list(leave, "l")}
 				n, came, gone := voters, 0, 0
 				turns := r.Batches(voters)
 				for i, turn := range turns {
 					n, came = n+len(turn.Joining), came+len(turn.Joining)
 					if leave > 0 && left <= 5 {
-						require.LessOrEqual(t, n, procedure.MaxVoters, "%d voters, %d come, %d leave: %v", voters, come, leave, turns)
+						require.LessOrEqual(t, n, membership.MaxVoters, "%d voters, %d come, %d leave: %v", voters, come, leave, turns)
 					}
 					n, gone = n-len(turn.Leaving), gone+len(turn.Leaving)
 					if i < len(turns)-1 {
@@ -616,7 +616,7 @@ func TestMigrateWithPatroni(t *testing.T) {
 			fake.InFakeTime(t, n, func(g *fake.Rig) {
 				g.WithClients(n)
 				from := len(g.World.Sent)
-				g.Must(procedure.Migrate{Hosts: fake.Hosts[3:6], Stamp: fake.StampNow(), Patient: true})
+				g.Must(membership.Migrate{Hosts: fake.Hosts[3:6], Stamp: fake.StampNow(), Patient: true})
 				patronisSeeEtcd(g)
 				require.Equal(g.T, n == 3, strings.Contains(strings.Join(g.World.Sent[from:], "\n"), "systemctl restart etcd.service"), "with one there is nowhere to go meanwhile, so it is waited for")
 			})
@@ -631,7 +631,7 @@ func TestReplaceAllWithPatroni(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		for i := range 3 {
-			g.Must(procedure.ReplaceMember{Old: fake.Hosts[i], New: fake.Hosts[3+i], Stamp: fake.StampNow()})
+			g.Must(membership.ReplaceMember{Old: fake.Hosts[i], New: fake.Hosts[3+i], Stamp: fake.StampNow()})
 			patronisSeeEtcd(g)
 		}
 	})
@@ -730,8 +730,8 @@ func TestAddGoesOnWhereTheDataIs(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Etcd().DBSize = 1 << 30
-		g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, "promote to voter")
+		g.KillAt(membership.AddMember{Host: fake.Hosts[3]}, "promote to voter")
 		g.World.Machines[fake.Hosts[3]].Free = 3 << 29
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 	})
 }

@@ -18,7 +18,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -49,7 +51,7 @@ func TestSharedCertificateNamesEveryMember(t *testing.T) {
 	t.Parallel()
 	withWish(t, "", func(g *fake.Rig) {
 		first, spare := fake.Hosts[0], fake.Hosts[3]
-		add := procedure.AddMember{Host: spare}
+		add := membership.AddMember{Host: spare}
 		v := observedAsAutobase(g, add)
 		pl, followUps := followUpsOf(g, add, v)
 		require.NotContains(g.T, followUps, "would copy the certificate")
@@ -105,7 +107,7 @@ func certOnlyFor(g *fake.Rig, v view.View, name string) []byte {
 func TestRemovalNamesTheNextSharedCertificate(t *testing.T) {
 	t.Parallel()
 	withWish(t, "", func(g *fake.Rig) {
-		remove := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: "20260101T000000Z"}
+		remove := membership.RemoveMember{Host: fake.Hosts[0], Stamp: "20260101T000000Z"}
 		v := observedAsAutobase(g, remove)
 		_, followUps := followUpsOf(g, remove, v)
 		require.Contains(g.T, followUps, "would copy the certificate of "+fake.Hosts[1])
@@ -130,7 +132,7 @@ func TestHomeThatTheInstallerCannotChange(t *testing.T) {
 	t.Parallel()
 	for home, isNamed := range map[string]bool{config.DefaultDataDir: false, "/var/lib/etcd": true} {
 		withWish(t, "", func(g *fake.Rig) {
-			v := observedAsAutobase(g, procedure.AddMember{Host: fake.Hosts[3]})
+			v := observedAsAutobase(g, membership.AddMember{Host: fake.Hosts[3]})
 			passwd := "etcd2:x:9:9::/other:/bin/sh\netcd:x:8:8::" + home + ":/bin/false\n"
 			v.HostOrZero(fake.Hosts[1]).Facts.Files[view.Passwd] = host.File{Exists: true, Content: []byte(passwd)}
 			require.Equal(g.T, isNamed, strings.Contains(undoneTexts(v), "usermod -d /data/etcd etcd"))
@@ -151,7 +153,7 @@ func TestBinaryThatAPackageOwns(t *testing.T) {
 
 		g.Ask(strings.ReplaceAll(g.Binary("3.6.16"), "        ", ""))
 		const danger = "belongs to the package etcd-server 1:3.6.5-2"
-		followUps := textfmt.Strings(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan.FollowUps())
+		followUps := textfmt.Strings(g.Must(maintenance.Upgrade{Version: "3.6.16"}).Plan.FollowUps())
 		require.Contains(g.T, strings.Join(followUps, "\n"), danger)
 		require.Contains(g.T, statusMessages(g), danger)
 	})
@@ -204,7 +206,7 @@ func TestDataThatWasLeftBehindIsNamed(t *testing.T) {
 func TestAutobaseNeedsLoginsOfItsOwn(t *testing.T) {
 	t.Parallel()
 	withWish(t, "", func(g *fake.Rig) {
-		p := procedure.EnableAuth{}
+		p := auth.EnableAuth{}
 		_, v, err := g.AsRoot().Runner.Explain(context.Background(), p)
 		require.NoError(g.T, err)
 		_, followUps := followUpsOf(g, p, v)

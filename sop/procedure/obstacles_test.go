@@ -16,7 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 func dropPackets(g *fake.Rig, to string, from ...string) {
@@ -29,7 +31,7 @@ func TestFirewallIsFoundBeforeTheFirstChange(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	voters, added, other := fake.Hosts[:3], fake.Hosts[3], fake.Hosts[4]
-	add := procedure.AddMember{Host: added}
+	add := membership.AddMember{Host: added}
 	for name, test := range map[string]struct {
 		block     func(*fake.Rig)
 		procedure plan.Procedure
@@ -85,7 +87,7 @@ func TestWaivedPortTestPromotesNoUnreachableMember(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		g.Waive = []string{safeguard.PeersReach}
 		dropPackets(g, fake.Hosts[0]+":2380", add.Host)
 		require.Empty(g.T, g.Refusal(g.Operator(), add, safeguard.PeersReach).Risk)
@@ -101,7 +103,7 @@ func TestTimeoutNamesAFirewallThatRefusesConnections(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		g.World.Machines[add.Host].Rejects = 2379
 		op := g.Operator()
 		op.Site.Deadlines[plan.Starting] = op.Site.Deadlines[plan.Brief]
@@ -118,7 +120,7 @@ func TestStartingMemberIsNoFirewall(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		g.KillAt(add, "promote to voter")
 		require.Contains(g.T, g.Roles(), "learner")
 		m := g.World.Machines[add.Host]
@@ -155,12 +157,12 @@ func TestFailedReloadIsOnlyAWarning(t *testing.T) {
 		}
 		before, op := g.ClientFiles(), g.Operator()
 		g.ShortenPatroniLists(fake.PgHosts[0])
-		res := g.MustAs(op, procedure.ReloadConfig{})
+		res := g.MustAs(op, rollout.ReloadConfig{})
 		g.ClientsName(before, 1, 2, 3)
 		require.Contains(g.T, op.Transcript(), `"ExecReload=/bin/kill -s HUP" in `+unit+":3")
 		require.NotContains(g.T, op.Transcript(), "its whole status")
 		require.Empty(g.T, res.View.Admin.Clients.Patroni[fake.PgHosts[0]].Sum, "Patroni has not read its file")
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }
 
@@ -176,8 +178,10 @@ func TestEditOfTheOnlyGroupOfTheDatabaseHostsIsExplained(t *testing.T) {
 			require.NoError(g.T, err)
 			return oneLine(pl.Summary(v))
 		}
-		remove := func(i int) plan.Procedure { return procedure.RemoveMember{Host: fake.Hosts[i], Stamp: fake.StampNow()} }
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		remove := func(i int) plan.Procedure {
+			return membership.RemoveMember{Host: fake.Hosts[i], Stamp: fake.StampNow()}
+		}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		want := "would install PostgreSQL on " + add.Host + " too. To split the group, list " +
 			strings.Join(fake.Hosts[:2], ", ") + " directly"
 		require.Contains(g.T, summary(add), want)
@@ -188,14 +192,14 @@ func TestEditOfTheOnlyGroupOfTheDatabaseHostsIsExplained(t *testing.T) {
 		require.NotEmpty(g.T, after)
 		require.NotContains(g.T, after, "To split")
 		require.NotContains(g.T, summary(add), "To split", "the host is in the group already")
-		require.Contains(g.T, summary(procedure.Migrate{Hosts: fake.Hosts[1:5], Stamp: fake.StampNow()}),
+		require.Contains(g.T, summary(membership.Migrate{Hosts: fake.Hosts[1:5], Stamp: fake.StampNow()}),
 			"would install PostgreSQL on "+fake.Hosts[4]+" too, and would no longer manage PostgreSQL on "+fake.Hosts[0])
 		require.Contains(g.T, summary(remove(0)), "no longer manage PostgreSQL on "+fake.Hosts[0])
 		require.NotContains(g.T, summary(remove(2)), "To split", "it has no database")
 
 		g.Write(fake.WithPostgres(4, nil, map[string][]string{"pg-test": fake.Hosts[:2]}))
 		require.NotContains(g.T, summary(remove(0)), "To split")
-		require.NotContains(g.T, summary(procedure.AddMember{Host: fake.Hosts[4]}), "To split")
+		require.NotContains(g.T, summary(membership.AddMember{Host: fake.Hosts[4]}), "To split")
 	})
 }
 
@@ -203,7 +207,7 @@ func TestResumedRunDoesNotWaitForAnotherCA(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		restart := procedure.Restart{Since: time.Now()}
+		restart := maintenance.Restart{Since: time.Now()}
 		g.KillAtNth(restart, "restart etcd", 1)
 		time.Sleep(time.Minute)
 		op, began := g.Operator(), time.Now()

@@ -8,7 +8,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestHostBehindNATIsRefused(t *testing.T) {
@@ -23,12 +24,12 @@ func TestHostBehindNATIsRefused(t *testing.T) {
 
 		first.PrivateAddress = ""
 		g.UpWith()
-		g.Refusal(g.Operator(), procedure.AddMember{Host: second.Name}, safeguard.OwnAddress)
+		g.Refusal(g.Operator(), membership.AddMember{Host: second.Name}, safeguard.OwnAddress)
 
 		g.ReplaceInConf(first.Name, `listen-peer-urls: "https://`+first.Name, `listen-peer-urls: "https://0.0.0.0`)
 		g.ReplaceInConf(first.Name, first.Name+":2379,https://127.0.0.1", "0.0.0.0")
-		g.Must(procedure.Restart{Since: time.Now()})
-		g.Must(procedure.AddMember{Host: second.Name}) // it listens as its sibling does
+		g.Must(maintenance.Restart{Since: time.Now()})
+		g.Must(membership.AddMember{Host: second.Name}) // it listens as its sibling does
 	})
 }
 
@@ -37,10 +38,10 @@ func TestEveryNewHostBindsBeforeTheFirstJoins(t *testing.T) {
 	fake.InFakeTime(t, 1, func(g *fake.Rig) {
 		g.UpWith()
 		g.AddSettings("listen-metrics-urls: http://0.0.0.0:2381", fake.Hosts[0])
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		last := g.World.Machines[fake.Hosts[2]]
 		last.Listeners[2381] = "exporter"
-		add := procedure.AddMember{Host: fake.Hosts[1] + "," + last.Name}
+		add := membership.AddMember{Host: fake.Hosts[1] + "," + last.Name}
 		r := g.Refused(g.Operator(), add, safeguard.OwnAddress)
 		require.Contains(g.T, r.Found, "listen tcp 0.0.0.0:2381: bind: address already in use")
 		require.Len(g.T, g.LookAtHosts().Members, 1)

@@ -12,7 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 // withHBA gives a host some rules in Patroni's file, and one in pg_hba.conf.
@@ -39,10 +41,10 @@ func TestChangeOfMembersLeavesPatroniAlone(t *testing.T) {
 		g.WithClients(3)
 		withHBA(g, fake.PgHosts[0], hbaPending)
 		before, sent := g.ClientFiles(), len(g.World.Sent)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		g.ClientsName(before, 1, 2, 3, 4)
-		g.NothingToDo(procedure.ReloadConfig{})
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.NothingToDo(rollout.ReloadConfig{})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		g.ClientsName(before, 1, 2, 3)
 		requireNoReloadSince(g, sent)
 	})
@@ -57,13 +59,13 @@ func TestNewEndpointsAreNoUnloadedChange(t *testing.T) {
 		}
 		require.NoError(t, hasLoaded())
 		for _, newMember := range fake.Hosts[3:5] {
-			g.Must(procedure.AddMember{Host: newMember})
+			g.Must(membership.AddMember{Host: newMember})
 			require.NoError(t, hasLoaded())
 		}
 		time.Sleep(time.Second)
 		withHBA(g, name, hbaPending)
 		require.Error(t, hasLoaded())
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[4], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[4], Stamp: fake.StampNow()})
 		require.Error(t, hasLoaded(), "a later list does not hide that edit")
 	})
 }
@@ -81,13 +83,13 @@ func TestPlannedReloadRefusesAPendingEdit(t *testing.T) {
 		})
 	}
 	reloaded := func(g *fake.Rig, op *fake.Operator) []string {
-		return hostsWithStep(g.MustAs(op, procedure.ReloadConfig{}).Plan, plan.StepReloadPatroni)
+		return hostsWithStep(g.MustAs(op, rollout.ReloadConfig{}).Plan, plan.StepReloadPatroni)
 	}
 	onSiteWith("the rules are in effect", strings.ReplaceAll(hbaInEffect, " ", "  "), func(g *fake.Rig) {
 		require.Equal(g.T, []string{replica}, reloaded(g, g.Operator()))
 	})
 	onSiteWith("a rule is pending", hbaPending, func(g *fake.Rig) {
-		r := g.Refused(g.Operator(), procedure.ReloadConfig{}, safeguard.PatroniEdits)
+		r := g.Refused(g.Operator(), rollout.ReloadConfig{}, safeguard.PatroniEdits)
 		require.False(g.T, r.Changed)
 		require.Contains(g.T, r.Found, "pg_hba")
 		op := g.Operator()
@@ -96,6 +98,6 @@ func TestPlannedReloadRefusesAPendingEdit(t *testing.T) {
 	})
 	onSiteWith("a login needs a reload too", hbaPending, func(g *fake.Rig) {
 		g.GiveClientsLogin("pg-test")
-		require.False(g.T, g.Refused(g.AsRoot(), procedure.EnableAuth{}, safeguard.PatroniEdits).Changed)
+		require.False(g.T, g.Refused(g.AsRoot(), auth.EnableAuth{}, safeguard.PatroniEdits).Changed)
 	})
 }

@@ -24,14 +24,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/wayback"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 var (
-	stopCluster  = procedure.StopCluster{}
-	startCluster = procedure.StartCluster{}
+	stopCluster  = lifecycle.StopCluster{}
+	startCluster = lifecycle.StartCluster{}
 	syncHosts    = []string{"10.10.10.41", "10.10.10.42"}
 )
 
@@ -156,7 +159,7 @@ func TestPlannedOutage(t *testing.T) {
 		s.Lead(fake.Hosts[1])
 		s.put("/pg/pg-test/failover", `{"member":"pg-test-1","scheduled_at":"2030-01-01T00:00:00+00:00"}`)
 		cluster := s.Etcd()
-		res := s.Must(procedure.StopCluster{Since: time.Now()})
+		res := s.Must(lifecycle.StopCluster{Since: time.Now()})
 		require.Equal(s.T, view.ID(cluster.ID), res.Plan.Consent.Code)
 		require.NotNil(s.T, res.View.Admin.Snapshot)
 		require.Zero(s.T, s.runningMembers())
@@ -210,7 +213,7 @@ func TestDryRunOfAStopPredictsNoDemotion(t *testing.T) {
 
 		s.put("/pg/pg-test/config", `{"pause":true}`)
 		s.Settle()
-		require.Contains(s.T, dryRun(procedure.PurgeCluster{}), "demotes", "pg-sync is not paused")
+		require.Contains(s.T, dryRun(lifecycle.PurgeCluster{}), "demotes", "pg-sync is not paused")
 		s.put("/pg/pg-sync/config", `{"pause":true}`)
 		s.Settle()
 		require.Contains(s.T, dryRun(stopCluster), keepsRunning)
@@ -264,8 +267,8 @@ func TestStoppedClusterOnlyAsksToBeStarted(t *testing.T) {
 	onSite(t, func(s site) {
 		s.Must(stopCluster)
 		for _, p := range []plan.Procedure{
-			procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[2]},
-			procedure.Restart{Since: time.Now()}, procedure.Defragment{}, s.Snapshot(),
+			membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[2]},
+			maintenance.Restart{Since: time.Now()}, maintenance.Defragment{}, s.Snapshot(),
 		} {
 			s.requireOnlyAdvisesStart(strings.ReplaceAll(oneLine(s.Ending(p)), "Later: x "+p.String(), ""))
 		}
@@ -425,7 +428,7 @@ func TestStopClusterWaitsForEveryPatroni(t *testing.T) {
 
 // A replanned is startCluster, whose next run has another plan or is refused.
 type replanned struct {
-	procedure.StartCluster
+	lifecycle.StartCluster
 	next    plan.Plan
 	refusal error
 }
@@ -500,7 +503,7 @@ func TestStartClusterWithoutAStop(t *testing.T) {
 		}
 		g.UpWith()
 		g.NothingToDo(startCluster)
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.StopMember{Hosts: fake.Hosts[:2]}, safeguard.Votes).Hint.String(), "stopCluster")
+		require.Contains(g.T, g.Refusal(g.Operator(), maintenance.StopMember{Hosts: fake.Hosts[:2]}, safeguard.Votes).Hint.String(), "stopCluster")
 
 		g.LoseQuorum()
 		g.KillAtNth(g.Restore(time.Now()), "send the snapshot", 2)
@@ -582,7 +585,7 @@ func TestRecordOfTheStop(t *testing.T) {
 			require.Contains(g.T, oneLine(status), "the planned outage was not ended on "+third)
 			g.StopEtcd(fake.Hosts[:3]...)
 			require.Equal(g.T, "quorum-lost", firstDiagnosis(g, g.Operator()))
-			require.NotContains(g.T, oneLine(g.Ending(procedure.Defragment{})), "planned outage")
+			require.NotContains(g.T, oneLine(g.Ending(maintenance.Defragment{})), "planned outage")
 		},
 		"does not hide members that exit": func(g *fake.Rig) {
 			for _, h := range []string{first, second} {
@@ -619,7 +622,7 @@ func TestRecordOfTheStop(t *testing.T) {
 		"is removed by a purge": func(g *fake.Rig) {
 			record := g.Look().StopRecordPath(first)
 			require.Contains(g.T, g.World.Machines[first].Files, record)
-			g.Must(procedure.PurgeCluster{})
+			g.Must(lifecycle.PurgeCluster{})
 			require.NotContains(g.T, g.World.Machines[first].Files, record)
 		},
 	} {
@@ -648,7 +651,7 @@ func TestStopClusterAwaitsTheEndOfAnElection(t *testing.T) {
 func TestInterruptedStopLeadsToStartCluster(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, func(s site) {
-		back := procedure.WayBackOf(stopCluster, plan.Plan{}, plan.Plan{}, s.Look())
+		back := wayback.WayBackOf(stopCluster, plan.Plan{}, plan.Plan{}, s.Look())
 		require.True(s.T, back.Command.Calls("startCluster"))
 
 		s.KillAt(stopCluster, "stop etcd")

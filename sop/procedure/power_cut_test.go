@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -60,7 +61,7 @@ func (s site) startMembersByHand() {
 
 func TestARepairAfterAPowerCut(t *testing.T) {
 	testenv.Slow(t)
-	for _, repair := range []plan.Procedure{startAll, startCluster, procedure.RepairMember{Hosts: startAll.Hosts}} {
+	for _, repair := range []plan.Procedure{startAll, startCluster, membership.RepairMember{Hosts: startAll.Hosts}} {
 		afterPowerCut(t, repair.String(), func(s site) {
 			s.primary().Patroni.On = false
 			s.mustRepair(repair, 0)
@@ -99,7 +100,7 @@ func TestPatroniBesideAnActivatingMemberIsStartedAfterTheRepair(t *testing.T) {
 		g.World.Machines[fake.Hosts[0]].Start(time.Now())
 		time.Sleep(time.Minute)
 
-		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.StartMember{Hosts: fake.Hosts[1:3]})
+		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), maintenance.StartMember{Hosts: fake.Hosts[1:3]})
 		require.NoError(g.T, err)
 		require.Equal(g.T, "activating", view.MemberStateOn(v, fake.Hosts[0]).Unit.Active)
 		first := func(id plan.StepID) int {

@@ -29,15 +29,15 @@ func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	if plan.TraitsOf(p).PausesPatroni || len(plan.PostgresHosts(v)) == 0 {
 		return pl, nil
 	}
-	repair := repairBy(p, pl, v)
+	repair := RepairBy(p, pl, v)
 	if repair.LetsIn {
-		warnOfUnreadInstances(&pl, v)
+		WarnOfUnreadInstances(&pl, v)
 	}
 	if !v.ReadsPostgresData {
 		return pl, nil
 	}
 	wasEmpty := pl.Empty()
-	after := addPrecautions(&pl, v, repair.Target, recovery.Returns(v, repair))
+	after := AddPrecautions(&pl, v, repair.Target, recovery.Returns(v, repair))
 	if len(after) > 0 {
 		insertAfterRepair(&pl, v, after)
 	}
@@ -62,10 +62,10 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 		return false
 	}
 	pl, err := p.Plan(v)
-	return err == nil && repairBy(p, pl, v).GivesEtcdBack(v)
+	return err == nil && RepairBy(p, pl, v).GivesEtcdBack(v)
 }
 
-func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
+func RepairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 	repair := recovery.Repair{Target: plan.TargetOf(p)}
 	for _, s := range pl.PendingSteps(v) {
 		t := plan.TraitsOfAction(s.Act)
@@ -82,7 +82,7 @@ func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 			repair.MayEndLockout = true
 		}
 	}
-	if started := hostsStartedBy(pl); len(started) > 0 && !willHaveQuorum(v, started) {
+	if started := hostsStartedBy(pl); len(started) > 0 && !WillHaveQuorum(v, started) {
 		repair.LetsIn = false
 	}
 	return repair
@@ -124,9 +124,9 @@ func hostsStartedBy(pl plan.Plan) (hosts []string) {
 	return hosts
 }
 
-// addPrecautions begins a plan with the steps that come before a repair, and returns those that follow it.
-func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recovery.Return) (after []plan.Step) {
-	returns = withoutHidden(returns)
+// AddPrecautions begins a plan with the steps that come before a repair, and returns those that follow it.
+func AddPrecautions(pl *plan.Plan, v view.View, target string, returns []recovery.Return) (after []plan.Step) {
+	returns = WithoutHidden(returns)
 	var starts []plan.Step
 	for _, r := range returns {
 		announceReturn(pl, v, r)
@@ -136,12 +136,12 @@ func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recover
 		starts = append(starts, step.StartBeforeRepair(v, r)...)
 		after = append(after, step.AfterRepair(v, r, target)...)
 	}
-	pl.Stages = slices.Concat(fenceStages(v, returns, target), precautionStage("start Patroni", starts), pl.Stages)
+	pl.Stages = slices.Concat(FenceStages(v, returns, target), precautionStage("start Patroni", starts), pl.Stages)
 	return after
 }
 
-// withoutHidden leaves out the scopes whose precautions only root can plan; see warnOfUnreadInstances.
-func withoutHidden(returns []recovery.Return) []recovery.Return {
+// WithoutHidden leaves out the scopes whose precautions only root can plan; see warnOfUnreadInstances.
+func WithoutHidden(returns []recovery.Return) []recovery.Return {
 	return slices.DeleteFunc(slices.Clone(returns), func(r recovery.Return) bool {
 		return r.NeedsRoot() && r.Precaution != recovery.PauseFirst
 	})
@@ -151,13 +151,13 @@ func precautionStage(title string, steps []plan.Step) []plan.Stage {
 	for n := range steps {
 		steps[n].IsPrecaution = true
 	}
-	return stageIfAny(title, steps...)
+	return StageIfAny(title, steps...)
 }
 
 func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 	switch {
 	case r.Resumes():
-		announceChoice(pl, v, r.Paused)
+		AnnounceChoice(pl, v, r.Paused)
 		warnOfKillMode(pl, v, r)
 	case r.Precaution == recovery.Fence && r.HasFences():
 		inform(pl, v, r.Paused, "the instance that has the WAL of all others is chosen", r.DescribeWithoutPause(v))
@@ -165,19 +165,19 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 	case r.Precaution == recovery.Fence:
 		inform(pl, v, r.Paused, "left to Patroni, because no instance lacks rows", r.DescribeWithoutPause(v))
 	case r.WillStayDown(v):
-		announce(pl, v, advice.Notef("%s will stay down: a user has paused its Patroni, and its primary is not running",
+		Announce(pl, v, advice.Notef("%s will stay down: a user has paused its Patroni, and its primary is not running",
 			r.Name()).In(r.Name()))
 	}
 	if r.Precaution != recovery.NoPrecaution {
 		announceSilentPrimary(pl, v, r.Paused)
 	}
-	announceFences(pl, v, r)
+	AnnounceFences(pl, v, r)
 }
 
-func announceFences(pl *plan.Plan, v view.View, r recovery.Return) {
+func AnnounceFences(pl *plan.Plan, v view.View, r recovery.Return) {
 	for _, line := range r.DescribeFences() {
 		note := advice.NewNote(r.Name() + ": " + line).In(r.Name()).As(advice.Information)
-		announce(pl, v, note.Routine("the instances that may lack rows are fenced until there is a primary"))
+		Announce(pl, v, note.Routine("the instances that may lack rows are fenced until there is a primary"))
 	}
 	for _, i := range r.Tag {
 		plan.Warn(pl, v, step.ReloadWarnings(v, i.Host)...)
@@ -187,7 +187,7 @@ func announceFences(pl *plan.Plan, v view.View, r recovery.Return) {
 			const summary = "other units are stopped and started together with Patroni"
 			detail := advice.NoteOn(i.Host, "%s: these units on %s are stopped and started together with Patroni: %s",
 				r.Name(), i.Host, strings.Join(units[1:], ", "))
-			announce(pl, v, detail.In(r.Name()).Routine(summary))
+			Announce(pl, v, detail.In(r.Name()).Routine(summary))
 		}
 	}
 }
@@ -207,7 +207,7 @@ func announceSilentPrimary(pl *plan.Plan, v view.View, p recovery.Paused) {
 	default:
 		outcome = "No replica is promoted without your consent"
 	}
-	announce(pl, v, advice.Notef("%s: %s cannot be read, and may have been the last primary. %s",
+	Announce(pl, v, advice.Notef("%s: %s cannot be read, and may have been the last primary. %s",
 		p.Name(), last, outcome).In(p.Name()))
 }
 
@@ -216,14 +216,14 @@ func warnOfKillMode(pl *plan.Plan, v view.View, r recovery.Return) {
 	i := r.Primary
 	hasLostEtcdInPause := i.Status.Paused && r.NeedsRestart(v, i)
 	if hasLostEtcdInPause && i.MayRunAsPrimary() && !i.RestartSparesPostgres() {
-		announce(pl, v, advice.NoteOn(i.Host, "%s: Patroni of %s has lost etcd. It is not restarted, because systemd "+
+		Announce(pl, v, advice.NoteOn(i.Host, "%s: Patroni of %s has lost etcd. It is not restarted, because systemd "+
 			"would stop the primary too. If it needs a restart, set KillMode=process in %s, run systemctl daemon-reload, "+
 			"and run the same command again", r.Name(), i, i.Config.Unit).In(r.Name()))
 	}
 }
 
-// warnOfUnreadInstances says what a dry run without root cannot plan.
-func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
+// WarnOfUnreadInstances says what a dry run without root cannot plan.
+func WarnOfUnreadInstances(pl *plan.Plan, v view.View) {
 	isHidden := func(name string) bool {
 		patroni := v.HostOrZero(name).ManagedPatroni()
 		return view.CheckReadableOn(v, name, patroni.Path, path.Join(patroni.DataDir, pgdata.ControlFile)) != nil
@@ -231,7 +231,7 @@ func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
 	for _, p := range step.PatroniClusters(v) {
 		if p.Leader == "" && slices.ContainsFunc(p.Hosts, isHidden) {
 			const summary = "no primary is reported, so the run may fence or pause Patronis, which only -plan -sudo shows"
-			announce(pl, v, advice.Notef("%s reports no primary, so the run may fence or pause its Patronis; "+
+			Announce(pl, v, advice.Notef("%s reports no primary, so the run may fence or pause its Patronis; "+
 				"only -plan -sudo shows those steps", p.Name).In(p.Name).Routine(summary))
 		}
 	}
@@ -262,8 +262,8 @@ func insertAfterRepair(pl *plan.Plan, v view.View, steps []plan.Step) {
 	started := hostsStartedBy(*pl)
 	pl.Stages = slices.Clone(pl.Stages[:at])
 	if !v.Linear || len(started) > 0 {
-		addStages(pl, stage("wait for a quorum", waitForQuorum(started)))
+		AddStages(pl, Stage("wait for a quorum", WaitForQuorum(started)))
 	}
-	addPostgresStage(pl, v, steps, step.EndpointUpdate{})
-	addStages(pl, rest...)
+	AddPostgresStage(pl, v, steps, step.EndpointUpdate{})
+	AddStages(pl, rest...)
 }

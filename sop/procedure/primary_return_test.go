@@ -20,7 +20,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -28,8 +32,8 @@ import (
 // Patronis promote the first if they get the chance.
 
 var (
-	startAll     = procedure.StartMember{Hosts: fake.Hosts[:3]}
-	pausePatroni = procedure.PausePatroni{Scope: "pg-test"}
+	startAll     = maintenance.StartMember{Hosts: fake.Hosts[:3]}
+	pausePatroni = lifecycle.PausePatroni{Scope: "pg-test"}
 )
 
 func (s site) replica() *fake.Machine { return s.World.Machines[fake.PgHosts[0]] }
@@ -141,12 +145,12 @@ func forEachRepair(t *testing.T, test func(s site, repair plan.Procedure)) {
 		})
 	}
 	row(loseKeysAndQuorum, startAll)
-	row(raiseNoSpace, procedure.DisarmAlarm{})
-	row(lockPatroniOut, procedure.EnableAuth{})
-	row(loseKeysAndQuorum, procedure.RepairMember{Hosts: startAll.Hosts[:2]})
+	row(raiseNoSpace, maintenance.DisarmAlarm{})
+	row(lockPatroniOut, auth.EnableAuth{})
+	row(loseKeysAndQuorum, membership.RepairMember{Hosts: startAll.Hosts[:2]})
 	inOutage(t, "rotateCerts", expireCerts, func(s site) {
 		s.silencePrimaries()
-		test(s, procedure.RotateCerts{Since: time.Now()})
+		test(s, rotation.RotateCerts{Since: time.Now()})
 	})
 }
 
@@ -161,7 +165,7 @@ func TestRepairsKeepAllRows(t *testing.T) {
 		s.requireAllRows()
 	}
 	forEachRepair(t, check)
-	type ownProcedure struct{ procedure.StartMember }
+	type ownProcedure struct{ maintenance.StartMember }
 	for _, repair := range []plan.Procedure{startCluster, ownProcedure{startAll}} {
 		inOutage(t, fmt.Sprintf("%T", repair), loseKeysAndQuorum, func(s site) {
 			s.silencePrimaries()
@@ -174,7 +178,7 @@ func TestRepairsKeepAllRows(t *testing.T) {
 	})
 	inOutage(t, "removeMember", raiseCorrupt, func(s site) {
 		s.silencePrimaries()
-		s.Must(procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
+		s.Must(membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
 		s.requireAllRows()
 	})
 	inOutage(t, "without etcdrill, the rows are lost", raiseNoSpace, func(s site) {
@@ -233,7 +237,7 @@ func TestWhichFencesARepairSets(t *testing.T) {
 func TestRepairThatCannotEndTheOutageStopsNoPatroni(t *testing.T) {
 	inOutage(t, "too few members", stopAllMembers, func(s site) {
 		s.silencePrimaries()
-		one := procedure.StartMember{Hosts: fake.Hosts[:1]}
+		one := maintenance.StartMember{Hosts: fake.Hosts[:1]}
 		require.Regexp(s.T, "No Patroni reports a primary of .*pg-test", endingOf(one, s.Must(one)))
 		require.True(s.T, s.replica().Patroni.On)
 	})
@@ -252,7 +256,7 @@ func TestRunOnHealthyEtcdLeavesSilentPatronisAlone(t *testing.T) {
 				for _, h := range silent {
 					s.World.Machines[h].Patroni.Silent = true
 				}
-				pl, v, err := s.Operator().Runner.Explain(s.T.Context(), procedure.Restart{Since: time.Now()})
+				pl, v, err := s.Operator().Runner.Explain(s.T.Context(), maintenance.Restart{Since: time.Now()})
 				require.NoError(s.T, err)
 				require.False(s.T, v.ReadsPostgresData)
 				require.Empty(s.T, hostsWithStep(pl, plan.StepPausePatroni))
@@ -305,7 +309,7 @@ func TestRepairInSpecialCases(t *testing.T) {
 	inOutage(t, "a lockout has only just begun", func(site) {}, func(s site) {
 		lockPatroniOut(s)
 		s.primary().StopPatroni()
-		require.Len(s.T, hostsWithStep(s.MustAs(s.admin(), procedure.EnableAuth{}).Plan, plan.StepPausePatroni), 1)
+		require.Len(s.T, hostsWithStep(s.MustAs(s.admin(), auth.EnableAuth{}).Plan, plan.StepPausePatroni), 1)
 		s.requireAllRows()
 	})
 	inOutage(t, "a killed run is repeated during the election", stopAllMembers, func(s site) {
@@ -449,7 +453,7 @@ func TestPausePatroni(t *testing.T) {
 	})
 	t.Run("a healthy cluster", func(t *testing.T) {
 		onSite(t, func(s site) {
-			refusal := s.Refusal(s.Operator(), procedure.PausePatroni{Scope: "pg"}, safeguard.PatroniPaused)
+			refusal := s.Refusal(s.Operator(), lifecycle.PausePatroni{Scope: "pg"}, safeguard.PatroniPaused)
 			require.Contains(s.T, refusal.Found, "pg-sync, pg-test")
 			s.Must(pausePatroni)
 			require.True(s.T, s.primary().Patroni.Paused && s.replica().Patroni.Paused)
@@ -572,7 +576,7 @@ func TestRepairsSurviveAKill(t *testing.T) {
 	}
 	forEachRepair(t, func(s site, repair plan.Procedure) {
 		sweep(s, repair, func(cut site, point int) {
-			if _, startsEtcd := repair.(procedure.StartMember); startsEtcd && point%2 == 0 {
+			if _, startsEtcd := repair.(maintenance.StartMember); startsEtcd && point%2 == 0 {
 				cut.Must(startCluster)
 			} else {
 				cut.MustAs(cut.admin(), repair)

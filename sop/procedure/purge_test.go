@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -24,7 +25,7 @@ func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {
 		g.UpWith()
 		first := g.Etcd().ID
 		op := g.Operator()
-		_, err := op.Do(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		_, err := op.Do(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		require.NoError(g.T, err, op.Transcript())
 		require.Len(g.T, op.Consent, 1)
 		require.Equal(g.T, view.ID(first), op.Consent[0].Code)
@@ -35,12 +36,12 @@ func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {
 			require.False(g.T, g.World.Machines[h].Unit().Runs())
 			require.Equal(g.T, "disabled", g.World.Machines[h].Unit().Enabled)
 		}
-		g.NothingToDo(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		g.NothingToDo(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		g.UpWith()
 		require.NotEqual(g.T, first, g.Etcd().ID)
 		require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
 		op = g.Operator()
-		_, err = op.Do(procedure.PurgeCluster{})
+		_, err = op.Do(lifecycle.PurgeCluster{})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, "delete", op.Consent[0].Verb)
 		require.Contains(g.T, op.Transcript(), "save a snapshot")
@@ -51,7 +52,7 @@ func TestDestroyAndPurgeAndCreateAgain(t *testing.T) {
 			require.False(g.T, m.File(config.EnvPath).Exists)
 			require.Equal(g.T, "not-found", m.Unit().Load)
 		}
-		g.NothingToDo(procedure.PurgeCluster{})
+		g.NothingToDo(lifecycle.PurgeCluster{})
 		g.UpWith()
 		require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
 	})
@@ -61,17 +62,17 @@ func TestPurgeHost(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
-		g.Refusal(g.Operator(), procedure.PurgeHost{Host: fake.Hosts[3]}, "no-member")
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.Refusal(g.Operator(), lifecycle.PurgeHost{Host: fake.Hosts[3]}, "no-member")
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		op := g.Operator()
-		_, err := op.Do(procedure.PurgeHost{Host: fake.Hosts[3]})
+		_, err := op.Do(lifecycle.PurgeHost{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.NotEmpty(g.T, op.Consent[0].Code)
 		require.Empty(g.T, g.World.Machines[fake.Hosts[3]].Under("/data/etcd"))
-		g.NothingToDo(procedure.PurgeHost{Host: fake.Hosts[3]})
+		g.NothingToDo(lifecycle.PurgeHost{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
 		// Add the host again. It gets an etcd_seq that was never used.
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Contains(g.T, g.Roles(), fake.Hosts[3]+" etcd-5 voter")
 	})
 }
@@ -93,7 +94,7 @@ func TestPurgeHostByAnotherName(t *testing.T) {
 			for _, h := range c.killed {
 				g.World.Machines[h].Kill()
 			}
-			r := g.Refusal(operatorKnowing(g, "node-2", fake.Hosts[1]), procedure.PurgeHost{Host: "node-2"}, "no-member")
+			r := g.Refusal(operatorKnowing(g, "node-2", fake.Hosts[1]), lifecycle.PurgeHost{Host: "node-2"}, "no-member")
 			require.Contains(t, r.Hint.String(), c.hint)
 		})
 	}
@@ -106,8 +107,8 @@ func TestDirectoryLikeAPattern(t *testing.T) {
 		require.NoError(t, os.Mkdir(dir, 0o755))
 		g := fake.NewRig(t, dir, 3)
 		g.UpWith()
-		g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, "remove the join drop-in")
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.KillAt(membership.AddMember{Host: fake.Hosts[3]}, "remove the join drop-in")
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 	})
 }
@@ -120,15 +121,15 @@ func TestPurgeAFormerMemberThatAnswers(t *testing.T) {
 		before := g.Look()
 		op := g.Operator()
 		op.Runner.Waive = []string{"spare"}
-		_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		require.NoError(g.T, err, op.Transcript())
 		v := g.Look()
 		v.Looks = append(slices.Clone(v.Looks), before.LookAt(fake.Hosts[0]))
 		require.True(g.T, v.LookAt(fake.Hosts[0]).Answers())
-		_, err = procedure.PurgeHost{Host: fake.Hosts[0]}.Plan(v)
+		_, err = lifecycle.PurgeHost{Host: fake.Hosts[0]}.Plan(v)
 		require.NoError(g.T, err)
 		v.Linear = false
-		_, err = procedure.PurgeHost{Host: fake.Hosts[0]}.Plan(v)
+		_, err = lifecycle.PurgeHost{Host: fake.Hosts[0]}.Plan(v)
 		require.ErrorContains(g.T, err, "no-member")
 	})
 }

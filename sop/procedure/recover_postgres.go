@@ -13,9 +13,9 @@ import (
 
 // A restore and a rebuild bring PostgreSQL back in the same way: see package recovery.
 
-// addPostgresStage ends a plan with the steps for PostgreSQL, if there are any. A cluster whose steps
+// AddPostgresStage ends a plan with the steps for PostgreSQL, if there are any. A cluster whose steps
 // fail does not hold up the others.
-func addPostgresStage(pl *plan.Plan, v view.View, resume []plan.Step, reconnect step.EndpointUpdate, more ...plan.Step) {
+func AddPostgresStage(pl *plan.Plan, v view.View, resume []plan.Step, reconnect step.EndpointUpdate, more ...plan.Step) {
 	steps := slices.Concat(resume, reconnect.Steps(), more)
 	if len(steps) == 0 {
 		return
@@ -24,31 +24,31 @@ func addPostgresStage(pl *plan.Plan, v view.View, resume []plan.Step, reconnect 
 	plan.Warn(pl, v, reconnect.Warnings()...)
 }
 
-// announcePause says in a plan, and in its consent, which scopes the new cluster pauses, and which
+// AnnouncePause says in a plan, and in its consent, which scopes the new cluster pauses, and which
 // instance of each would lead. Only the user can notice an instance that no source names.
-func announcePause(pl *plan.Plan, v view.View, d memberData) {
+func AnnouncePause(pl *plan.Plan, v view.View, d MemberData) {
 	var names []string
-	for _, s := range recovery.Scopes(v, d.snapshot) {
+	for _, s := range recovery.Scopes(v, d.Snapshot) {
 		names = append(names, s.Name())
 	}
-	if len(names) == 0 || !d.isSeeded {
+	if len(names) == 0 || !d.IsSeeded {
 		return
 	}
-	if v.ClusterID() == view.ExpectedClusterID(v, d.record.Token) {
-		announceChoices(pl, v, recovery.PausedScopes(v))
+	if v.ClusterID() == view.ExpectedClusterID(v, d.Record.Token) {
+		AnnounceChoices(pl, v, recovery.PausedScopes(v))
 		return
 	}
-	announce(pl, v, advice.Notef("Patroni of %s comes back paused, with its present configuration. It is resumed once "+
+	Announce(pl, v, advice.Notef("Patroni of %s comes back paused, with its present configuration. It is resumed once "+
 		"the instance that has the WAL of all others is the primary, "+
 		"unless it was paused before", view.JoinClusters(names)))
-	announceChoices(pl, v, recovery.Preview(v, d.snapshot, v.SeedOf(d.record.Token)))
-	if d.snapshot.Auth && !d.raisesRaftIndex {
+	AnnounceChoices(pl, v, recovery.Preview(v, d.Snapshot, v.SeedOf(d.Record.Token)))
+	if d.Snapshot.Auth && !d.RaisesRaftIndex {
 		plan.WarnOfFollowUp(pl, v, advice.NewNote("restart each Patroni that does not reach the new cluster: "+
 			"its token of the old one makes its requests hang"))
 	}
 }
 
-func announce(pl *plan.Plan, v view.View, note advice.Note) {
+func Announce(pl *plan.Plan, v view.View, note advice.Note) {
 	plan.Warn(pl, v, note)
 	if pl.Consent != nil {
 		pl.Consent.Shown = slices.Concat(pl.Consent.Shown, plan.WriteNotes(v, note))
@@ -63,13 +63,13 @@ func inform(pl *plan.Plan, v view.View, p recovery.Paused, summary string, lines
 		if isRoutine {
 			note = note.Routine(summary)
 		}
-		announce(pl, v, note)
+		Announce(pl, v, note)
 	}
 }
 
-func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
+func AnnounceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 	for _, p := range scopes {
-		announceChoice(pl, v, p)
+		AnnounceChoice(pl, v, p)
 		if p.Primary.Host == "" || !p.IsChosen(p.Primary) {
 			continue
 		}
@@ -78,7 +78,7 @@ func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 	}
 }
 
-func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
+func AnnounceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
 	name := p.Name()
 	inform(pl, v, p, "the instance that has the WAL of all others is chosen", p.DescribeChoice())
 	announceExclusions(pl, v, p)
@@ -89,19 +89,19 @@ func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
 			Advise("; to use it again, start them and run: %s", advice.Run(p.ResumedBy())))
 	case !p.IsUnused() && p.ConfigDoubt != "":
 		doubt := advice.Notef("%s: it stays paused until you have checked its configuration: %s", name, p.ConfigDoubt)
-		announce(pl, v, doubt.In(name))
+		Announce(pl, v, doubt.In(name))
 	}
 }
 
 func announceExclusions(pl *plan.Plan, v view.View, p recovery.Paused) {
 	for _, i := range p.ToExclude(v) {
-		announce(pl, v, advice.NoteOn(i.Host, "%s: %s is given up. Its Patroni will stay stopped until that instance has "+
+		Announce(pl, v, advice.NoteOn(i.Host, "%s: %s is given up. Its Patroni will stay stopped until that instance has "+
 			"a new copy of the data", p.Name(), i).In(p.Name()))
 	}
 }
 
-// warnOfStoppedPatronis names the Patronis that somebody may have stopped for the recovery.
-func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Return) {
+// WarnOfStoppedPatronis names the Patronis that somebody may have stopped for the recovery.
+func WarnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Return) {
 	paused := recovery.PausedScopes(v)
 	for _, r := range returns {
 		if r.Resumes() || r.StartsPatroni(v) {

@@ -18,7 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
@@ -32,7 +33,7 @@ func inBothRecoveries(t *testing.T, test func(g *fake.Rig, pg *fake.Postgres, co
 				pg := loseEtcdAfterSwitchover(g)
 				time.Sleep(time.Minute)
 				began := time.Now()
-				nextRebuild := g.Rebuilding(func() procedure.CreateCluster { return rebuild(g) })
+				nextRebuild := g.Rebuilding(func() lifecycle.CreateCluster { return rebuild(g) })
 				test(g, pg, func() plan.Procedure {
 					if name == "restore" {
 						return g.Restore(began)
@@ -323,7 +324,7 @@ func TestVerdictOnADeadPrimary(t *testing.T) {
 		pg := g.WithClients(3)
 		g.World.Machines[pg.Leader].Patroni.On = false
 		g.World.Machines[pg.Leader].Patroni.Down = true
-		p := procedure.ReloadConfig{VIPs: true}
+		p := rollout.ReloadConfig{VIPs: true}
 		res, err := g.Operator().Do(p)
 		require.ErrorAs(t, err, new(engine.PostgresError))
 		require.Equal(t, output.ExitFailed, output.ExitStatus(err, res.Changed))

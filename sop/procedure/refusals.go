@@ -12,12 +12,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// refuseNoClusterToJoin refuses to add members when no member answers.
-func refuseNoClusterToJoin(v view.View) error {
-	return guard.RefuseNoCluster(v, advice.FirstOf(restartHint(v), advice.Say(movedClusterHint(v)), statusOrCreateHint()))
+// RefuseNoClusterToJoin refuses to add members when no member answers.
+func RefuseNoClusterToJoin(v view.View) error {
+	return guard.RefuseNoCluster(v, advice.FirstOf(RestartHint(v), advice.Say(movedClusterHint(v)), statusOrCreateHint()))
 }
 
-func refuseInvalidHost(h string, why error) error {
+func RefuseInvalidHost(h string, why error) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.ValidHost, Host: h,
 		Found: why.Error(),
@@ -25,7 +25,7 @@ func refuseInvalidHost(h string, why error) error {
 	}
 }
 
-func refuseUnknownHost(h string, hint advice.Text) error {
+func RefuseUnknownHost(h string, hint advice.Text) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.KnownHost, Host: h,
 		Found: fmt.Sprintf("%s is not in the inventory and is not a member", h),
@@ -33,7 +33,7 @@ func refuseUnknownHost(h string, hint advice.Text) error {
 	}
 }
 
-func refuseExistingVoter(h string, m view.Member, hint advice.Text) error {
+func RefuseExistingVoter(h string, m view.Member, hint advice.Text) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.NoMemberYet, Host: h,
 		Found: fmt.Sprintf("the host is already a voter, member %s", view.ID(m.ID)),
@@ -41,12 +41,12 @@ func refuseExistingVoter(h string, m view.Member, hint advice.Text) error {
 	}
 }
 
-// checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
+// CheckHosts refuses a list of hosts that is empty, repeats a host, or names one that the
 // inventory does not have.
-func checkHosts(v view.View, names []string) error {
+func CheckHosts(v view.View, names []string) error {
 	hint := "name hosts of the inventory, separated by commas: " + view.JoinHosts(v.MemberStates())
 	for i, h := range names {
-		if !inInventory(v, h) {
+		if !InInventory(v, h) {
 			if slices.Contains(health.HostsToAdd(v), h) {
 				hint = "the cluster knows that host, so add " + h + " to the inventory"
 			}
@@ -70,8 +70,8 @@ func checkHosts(v view.View, names []string) error {
 	return nil
 }
 
-// firstRefusal returns the refusal of the first safeguard that does not hold. It ignores waivers.
-func firstRefusal(v view.View, needs ...plan.Safeguard) error {
+// FirstRefusal returns the refusal of the first safeguard that does not hold. It ignores waivers.
+func FirstRefusal(v view.View, needs ...plan.Safeguard) error {
 	for _, s := range needs {
 		if err := s.Holds(v); err != nil {
 			return plan.AsRefusal(v, s, err)

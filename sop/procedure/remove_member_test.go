@@ -14,7 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -23,8 +24,8 @@ func TestShrink(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 5, func(g *fake.Rig) {
 		g.UpWith()
-		remove := func(n int) procedure.RemoveMember {
-			return procedure.RemoveMember{Host: fake.Hosts[n-1], Stamp: fake.StampNow()}
+		remove := func(n int) membership.RemoveMember {
+			return membership.RemoveMember{Host: fake.Hosts[n-1], Stamp: fake.StampNow()}
 		}
 		for n := 5; n > 3; n-- {
 			g.Must(remove(n))
@@ -56,7 +57,7 @@ func TestRemoveMember(t *testing.T) {
 			fake.InFakeTime(t, 4, func(g *fake.Rig) {
 				g.UpWith()
 				g.Lead(c.leader)
-				p := procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
+				p := membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
 				g.Must(p)
 				require.Equal(g.T, fake.VotersText(1, 2, 4), g.Roles())
 				g.ReferencesName(1, 2, 4)
@@ -75,7 +76,7 @@ func TestRemoveMemberOrder(t *testing.T) {
 		g.UpWith()
 		g.Lead(fake.Hosts[2])
 		from := len(g.World.Sent)
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		var order []string
 		for _, s := range g.World.Sent[from:] {
 			for _, key := range []string{"write /etc/profile.d/etcdctl.sh on " + fake.Hosts[0], "move at", "remove at", "systemctl stop", "set aside", "remove /etc/etcd/etcd.conf"} {
@@ -92,7 +93,7 @@ func TestRemoveDeadMember(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.World.Machines[fake.Hosts[1]].PowerOff()
-		p := procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+		p := membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 		g.Must(p)
 		require.Equal(g.T, fake.VotersText(1, 3), g.Roles())
 		g.ReferencesName(1, 3)
@@ -114,14 +115,14 @@ func TestRemoveByAnotherName(t *testing.T) {
 	for _, runs := range []bool{true, false} {
 		fake.InFakeTime(t, 5, func(g *fake.Rig) {
 			g.UpWith()
-			g.Must(procedure.RemoveMember{Host: fake.Hosts[4], Stamp: fake.StampNow()})
-			g.Must(procedure.AddMember{Host: fake.Hosts[4]})
+			g.Must(membership.RemoveMember{Host: fake.Hosts[4], Stamp: fake.StampNow()})
+			g.Must(membership.AddMember{Host: fake.Hosts[4]})
 			g.Settle()
 			if !runs {
 				g.World.Machines[fake.Hosts[4]].Kill()
 				time.Sleep(6 * time.Second)
 			}
-			for _, p := range []plan.Procedure{procedure.RemoveMember{Host: "node-5", Stamp: fake.StampNow()}, procedure.ReplaceMember{Old: "node-5", New: fake.Hosts[5], Stamp: fake.StampNow()}} {
+			for _, p := range []plan.Procedure{membership.RemoveMember{Host: "node-5", Stamp: fake.StampNow()}, membership.ReplaceMember{Old: "node-5", New: fake.Hosts[5], Stamp: fake.StampNow()}} {
 				r := g.Refusal(operatorKnowing(g, "node-5", fake.Hosts[4]), p, "no-member")
 				require.Contains(t, r.Hint.String(), "removeMember "+fake.Hosts[4])
 			}
@@ -136,7 +137,7 @@ func TestRemoveWithADiskInTheData(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.UpWith()
 		g.World.Machines[fake.Hosts[3]].Mounts["/data/etcd/member/wal"] = true
-		remove := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+		remove := membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
 		op := g.Operator()
 		_, err := op.Do(remove)
 		require.ErrorContains(g.T, err, "Device or resource busy")
@@ -156,7 +157,7 @@ func TestRemoveFromAnInfraHost(t *testing.T) {
 		g.UpWith()
 		op := g.Operator()
 		op.Runner.Waive = []string{"spare"}
-		_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		require.NoError(g.T, err, op.Transcript())
 		env := g.Env(fake.Hosts[0])
 		require.NotEmpty(g.T, env)
@@ -184,7 +185,7 @@ func TestRemoveCorruptMember(t *testing.T) {
 		{"and is off", func(g *fake.Rig, wrong string) { g.Alarm(wrong); g.World.Machines[wrong].PowerOff() }, "remove disarm", "purgeHost"},
 		{"and is gone, and its alarm not", func(g *fake.Rig, wrong string) {
 			g.Alarm(wrong)
-			g.KillAt(procedure.RemoveMember{Host: wrong, Stamp: fake.StampNow()}, "disarm CORRUPT")
+			g.KillAt(membership.RemoveMember{Host: wrong, Stamp: fake.StampNow()}, "disarm CORRUPT")
 		}, "disarm", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -199,7 +200,7 @@ func TestRemoveCorruptMember(t *testing.T) {
 				g.Corrupt(wrong)
 				c.prepare(g, wrong)
 				time.Sleep(6 * time.Second)
-				op, p := g.Operator(), procedure.RemoveMember{Host: wrong, Stamp: fake.StampNow()}
+				op, p := g.Operator(), membership.RemoveMember{Host: wrong, Stamp: fake.StampNow()}
 				_, err = op.Do(p)
 				require.NoError(g.T, err, op.Transcript())
 				require.Equal(g.T, c.order, order(op))
@@ -213,9 +214,9 @@ func TestRemoveCorruptMember(t *testing.T) {
 				if m := g.World.Machines[wrong]; !m.On {
 					m.PowerOn()
 					time.Sleep(6 * time.Second)
-					g.Must(procedure.PurgeHost{Host: wrong})
+					g.Must(lifecycle.PurgeHost{Host: wrong})
 				}
-				g.Must(procedure.AddMember{Host: wrong})
+				g.Must(membership.AddMember{Host: wrong})
 				require.ElementsMatch(g.T, fake.Hosts[:3], voterHosts(g))
 			})
 		})
@@ -242,7 +243,7 @@ func TestRemoveCorruptMemberNeedsProof(t *testing.T) {
 				g.UpWith()
 				g.Alarm(fake.Hosts[1])
 				c.prepare(g)
-				for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}, fake.Replace(2, 4)} {
+				for _, p := range []plan.Procedure{membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}, fake.Replace(2, 4)} {
 					r := g.Refusal(g.Operator(), p, "no-alarm")
 					require.Contains(g.T, r.Found, c.found)
 					require.Contains(g.T, r.Hint.String(), c.hint)
@@ -267,7 +268,7 @@ func TestRestartedMembersProveNothing(t *testing.T) {
 			}
 		}
 		require.NoError(g.T, view.DivergenceEvidence(v, fake.Hosts[1]))
-		found, hint := procedure.DescribeHashes(v, fake.Hosts[1])
+		found, hint := membership.DescribeHashes(v, fake.Hosts[1])
 		require.Contains(g.T, found, fake.Hosts[1]+" has")
 		require.Contains(g.T, hint.String(), "restart those that have not been restarted")
 	})
@@ -279,7 +280,7 @@ func TestRemoveDeadBesideALearner(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		add, remove := procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+		add, remove := membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 		g.KillAt(add, "promote to voter")
 		learner := g.IDOn(fake.Hosts[3])
 		g.Refusal(g.Operator(), remove, "nothing-pending")

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -29,7 +29,7 @@ func announces(g *fake.Rig, id uint64, peerURL string, learner bool) {
 // removal is "removeMember word" as the command line builds it.
 func removal(g *fake.Rig, word string) plan.Procedure {
 	g.T.Helper()
-	p, err := procedure.Removal(context.Background(), g.Operator().Site.Observe, g.Operator().Site.StateDir().History(), word, fake.StampNow())
+	p, err := membership.Removal(context.Background(), g.Operator().Site.Observe, g.Operator().Site.StateDir().History(), word, fake.StampNow())
 	require.NoError(g.T, err)
 	return p
 }
@@ -44,7 +44,7 @@ func removesStray(g *fake.Rig, word string) {
 		require.Contains(g.T, fake.Hosts[:3], spec.Name)
 		return reach(spec)
 	}
-	p, err := procedure.Removal(context.Background(), op.Site.Observe, op.Site.StateDir().History(), word, fake.StampNow())
+	p, err := membership.Removal(context.Background(), op.Site.Observe, op.Site.StateDir().History(), word, fake.StampNow())
 	require.NoError(g.T, err)
 	_, err = op.Do(p)
 	require.NoError(g.T, err, op.Transcript())
@@ -64,12 +64,12 @@ func TestRemoveMistypedMemberByHost(t *testing.T) {
 				if learner {
 					g.Write(fake.InventoryText(4, "", ""))
 				}
-				require.Contains(t, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "nothing-pending").Hint.String(), "removeMember "+view.ID(strayID))
+				require.Contains(t, g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "nothing-pending").Hint.String(), "removeMember "+view.ID(strayID))
 				g.Must(removal(g, fake.Hosts[3]))
 				require.Equal(t, fake.VotersText(1, 2, 3), g.Roles())
 				require.NotContains(t, g.Read(), fake.Hosts[3])
 				g.Settle()
-				g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+				g.Must(membership.AddMember{Host: fake.Hosts[3]})
 			})
 		}
 	}
@@ -103,7 +103,7 @@ func TestRemoveStrayByID(t *testing.T) {
 func TestPendingMembersDoNotBlockEachOther(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, "promote to voter")
+		g.KillAt(membership.AddMember{Host: fake.Hosts[3]}, "promote to voter")
 		announces(g, strayID, "https://"+fake.Hosts[4]+":2380", false)
 		g.Write(fake.InventoryText(5, "", ""))
 		g.Must(removal(g, fake.Hosts[3]))
@@ -126,7 +126,7 @@ func TestRemoveByIDOrNameResumes(t *testing.T) {
 			gone(g, fake.Hosts[4])
 			g.NothingToDo(removal(g, word))
 
-			g.Must(procedure.AddMember{Host: fake.Hosts[4]})
+			g.Must(membership.AddMember{Host: fake.Hosts[4]})
 			g.NothingToDo(removal(g, view.ID(id))) // the host's new member is another one
 		})
 	}
@@ -181,7 +181,7 @@ func TestBrokenLearnerBlocksNeitherSnapshotNorRemoval(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.UpWith()
 				c := g.Etcd()
-				g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, "promote to voter")
+				g.KillAt(membership.AddMember{Host: fake.Hosts[3]}, "promote to voter")
 				breaks(g)
 				g.Must(g.Snapshot())
 				res := g.Must(removal(g, fake.Hosts[3]))

@@ -17,7 +17,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -39,8 +41,8 @@ func beforeRenumbering(t *testing.T, name string, test func(g *fake.Rig)) {
 	})
 }
 
-func repairOf(hosts ...string) procedure.RepairMember {
-	return procedure.RepairMember{Hosts: hosts, Since: time.Now()}
+func repairOf(hosts ...string) membership.RepairMember {
+	return membership.RepairMember{Hosts: hosts, Since: time.Now()}
 }
 
 // requireServesAt requires a healthy site in which every file lists these members.
@@ -125,7 +127,7 @@ func TestRenumberingAMajority(t *testing.T) {
 				require.Empty(g.T, c.WaiversOf)
 			}
 			g.Refusal(g.Operator(), repairOf(hosts...), safeguard.PeerURL)
-			g.Must(procedure.StopMember{Hosts: hosts})
+			g.Must(maintenance.StopMember{Hosts: hosts})
 			g.Must(g.Survivors(time.Now()))
 			pl := g.Must(g.Restore(time.Now())).Plan
 			require.Contains(g.T, strings.Join(pl.Consent.Lines(), " "), "no copy of them runs")
@@ -151,7 +153,7 @@ func TestClonesOfRunningMembersAreRefused(t *testing.T) {
 		first := fake.Due(g.Examine())[0]
 		require.Contains(g.T, first.Message, "an etcd with this cluster's ID answers at "+oldA)
 		require.Empty(g.T, first.Commands())
-		rescue := procedure.Snapshot{File: g.File() + "2", Survivors: true, Since: time.Now()}
+		rescue := backup.Snapshot{File: g.File() + "2", Survivors: true, Since: time.Now()}
 		for _, p := range []plan.Procedure{repairOf(newA), rescue, g.Restore(time.Now())} {
 			g.Refusal(g.Operator(), p, safeguard.ClonedMember)
 		}

@@ -10,11 +10,11 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 func TestSafeToWalkAwayAgreesWithStatus(t *testing.T) {
-	startOne := procedure.StartMember{Hosts: fake.Hosts[:1]}
+	startOne := maintenance.StartMember{Hosts: fake.Hosts[:1]}
 	row := func(name, want string, change func(s site)) {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, func(s site) {

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestRepairOfAFlagThatEtcdDoesNotHave(t *testing.T) {
@@ -36,7 +36,7 @@ func TestRepairOfAFlagThatEtcdDoesNotHave(t *testing.T) {
 				require.NoError(t, m.Systemctl(host.Systemctl{Verb: host.Restart, Unit: config.UnitName}))
 				time.Sleep(time.Minute)
 
-				repair := procedure.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()}
+				repair := membership.RepairMember{Hosts: fake.Hosts[1:2], Since: time.Now()}
 				if edit != "" {
 					r := g.Refused(g.Operator(), repair, "settings-readable")
 					require.False(t, r.Changed)

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -90,7 +91,7 @@ func TestReplaceMember(t *testing.T) {
 // Under a CORRUPT alarm etcd serves no client, so PostgreSQL has no leader. A client that gets
 // a new endpoint list can be verified only after the alarm is disarmed.
 func TestWrongUnderClients(t *testing.T) {
-	for _, p := range []plan.Procedure{fake.Replace(2, 4), procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}} {
+	for _, p := range []plan.Procedure{fake.Replace(2, 4), membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}} {
 		t.Run(p.String(), func(t *testing.T) {
 			t.Parallel()
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
@@ -174,16 +175,16 @@ func TestReplaceUncompared(t *testing.T) {
 
 		c := g.Etcd()
 		c.DBSize = 2 * guard.MaxHashedSize
-		for _, p := range []plan.Procedure{fake.Replace(2, 4), procedure.Migrate{Hosts: fake.Hosts[3:6], Stamp: fake.StampNow()}} {
+		for _, p := range []plan.Procedure{fake.Replace(2, 4), membership.Migrate{Hosts: fake.Hosts[3:6], Stamp: fake.StampNow()}} {
 			require.Contains(g.T, g.Refusal(g.Operator(), p, "data-compared").Found, unknown+": nothing has been compacted yet")
 		}
-		g.Must(procedure.Compact{Revision: 90})
+		g.Must(maintenance.Compact{Revision: 90})
 		c.Forgot[g.IDOn(fake.Hosts[2])] = 2
 		r := g.Refusal(g.Operator(), fake.Replace(2, 4), "data-compared")
 		require.Contains(g.T, r.Found, "has no cached hash for revision 89")
 		require.Equal(g.T, fake.Hosts[2], r.Host)
 
-		g.Must(procedure.Compact{Revision: 95})
+		g.Must(maintenance.Compact{Revision: 95})
 		g.Must(fake.Replace(2, 4))
 	})
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
@@ -280,7 +281,7 @@ func TestReplaceRefused(t *testing.T) {
 		require.Contains(g.T, g.Refusal(g.Operator(), fake.Replace(2, 2), "valid-host").Hint.String(), "removeMember "+fake.Hosts[1]+", then addMember "+fake.Hosts[1])
 		g.Refusal(g.Operator(), fake.Replace(5, 4), "known-host")
 		g.Refusal(g.Operator(), fake.Replace(2, 3), "no-member-yet")
-		g.Refusal(g.Operator(), procedure.ReplaceMember{Old: "", New: fake.Hosts[3]}, "valid-host")
+		g.Refusal(g.Operator(), membership.ReplaceMember{Old: "", New: fake.Hosts[3]}, "valid-host")
 		c := g.Etcd()
 		_, err := c.AddLearner(c.Leader, "https://"+fake.Hosts[5]+":2380", time.Now())
 		require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 func TestRestart(t *testing.T) {
@@ -32,7 +32,7 @@ func TestRestart(t *testing.T) {
 			most = max(most, down)
 			return fake.Fault{}
 		}
-		p := procedure.Restart{Since: time.Now(), Soak: 2 * time.Second}
+		p := maintenance.Restart{Since: time.Now(), Soak: 2 * time.Second}
 		before := map[string]int{}
 		for _, h := range fake.Hosts[:3] {
 			before[h] = g.World.Machines[h].Proc.Pid
@@ -46,7 +46,7 @@ func TestRestart(t *testing.T) {
 		}
 		g.NothingToDo(p)
 		time.Sleep(time.Second)
-		res := g.Must(procedure.Restart{Since: time.Now(), Soak: 0})
+		res := g.Must(maintenance.Restart{Since: time.Now(), Soak: 0})
 		require.False(g.T, res.Plan.Empty(), "another restart is another event")
 	})
 }
@@ -58,18 +58,18 @@ func TestRestartAgainWhereTheFileWasChanged(t *testing.T) {
 		g.UpWith()
 		since := time.Now()
 		time.Sleep(time.Second)
-		g.KillAtNth(procedure.Restart{Since: since}, "restart etcd", 2)
+		g.KillAtNth(maintenance.Restart{Since: since}, "restart etcd", 2)
 		pids := etcdPIDs(g)
 		time.Sleep(time.Minute)
 		conf := g.World.Machines[fake.Hosts[0]].Files[config.ConfPath]
 		conf.Since = time.Now()
 		time.Sleep(time.Second)
-		g.Must(procedure.Restart{Since: since})
+		g.Must(maintenance.Restart{Since: since})
 		for i, h := range fake.Hosts[:3] {
 			require.NotEqual(g.T, pids[i], etcdPIDs(g)[i], h)
 		}
 		pids = etcdPIDs(g)
-		g.Must(procedure.Restart{Since: since})
+		g.Must(maintenance.Restart{Since: since})
 		require.Equal(g.T, pids, etcdPIDs(g))
 	})
 }

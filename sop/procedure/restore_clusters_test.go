@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -20,7 +20,7 @@ func TestOnlyDataThatWasReadIsUntouched(t *testing.T) {
 	diskFails := func(n *viewtest.Node) { n.Dir = host.Dir{Exists: true, Problem: "input/output error"} }
 	refusesLogin := viewtest.OnHost(B, func(h *view.HostView) { h.LacksSudo = true })
 
-	row := viewtest.Rows(t, func(v view.View) bool { return procedure.UntouchedSince(v, viewtest.Now().Add(-time.Hour)) })
+	row := viewtest.Rows(t, func(v view.View) bool { return backup.UntouchedSince(v, viewtest.Now().Add(-time.Hour)) })
 	row("no member has written", idle().Stop(B), true)
 	row("one has", idle().Stop(B).With(written(time.Minute), B), false)
 	row("one is wiped", idle().Stop(B).With(wiped, B), true)

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
 
@@ -98,7 +98,7 @@ func TestReloadReportsAVIPThatItCannotRepair(t *testing.T) {
 		m.VIP.On = false
 		time.Sleep(time.Second)
 		require.Empty(t, g.Bearers())
-		require.Regexp(t, `(?s)NOT safe to walk away.*vip-manager\s+is\s+stopped\s+there`, g.Ending(procedure.ReloadConfig{VIPs: true}))
+		require.Regexp(t, `(?s)NOT safe to walk away.*vip-manager\s+is\s+stopped\s+there`, g.Ending(rollout.ReloadConfig{VIPs: true}))
 	})
 }
 
@@ -117,9 +117,9 @@ func TestReloadRepairsAMisplacedVIP(t *testing.T) {
 		require.Equal(t, fake.PgHosts[:1], g.Bearers())
 		require.Contains(t, endingOf(create, engine.Result{Plan: plan.Plan{NoCluster: true}, View: g.Examine()}), "NOT safe to walk away")
 
-		g.Must(procedure.ReloadConfig{VIPs: true})
+		g.Must(rollout.ReloadConfig{VIPs: true})
 		requireVIPFollows(g, pg, fake.PgHosts[0])
-		pl, _, err := g.Operator().Runner.Explain(context.Background(), procedure.ReloadConfig{VIPs: true})
+		pl, _, err := g.Operator().Runner.Explain(context.Background(), rollout.ReloadConfig{VIPs: true})
 		require.NoError(t, err)
 		require.True(t, pl.Empty())
 	})
@@ -158,7 +158,7 @@ func TestResumedRestoreKeepsTheEndpointsOfAnEarlierRun(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.SpentList()
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		leaderKey(g, "pg-test-1")
 		g.LoseQuorum()
 		primary := g.World.Machines[fake.PgHosts[0]]

@@ -20,7 +20,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -146,7 +148,7 @@ func TestRestoreGivenUp(t *testing.T) {
 		g.UpWith()
 		g.LoseQuorum()
 		g.KillAt(g.Restore(time.Now()), "restore the data")
-		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		g.Must(g.Create())
 		id := g.OnlyID()
 		g.World.Machines[fake.Hosts[0]].Kill()
@@ -296,7 +298,7 @@ func TestRestoreRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
 		safeguard string
 		prepare   func(g *fake.Rig)
-		change    func(p *procedure.Restore)
+		change    func(p *backup.Restore)
 	}{
 		"no snapshot":                       {"snapshot-sound", func(g *fake.Rig) { require.NoError(g.T, os.Remove(g.File())) }, nil},
 		"a living quorum":                   {"living-quorum", func(g *fake.Rig) { g.World.Machines[fake.Hosts[0]].PowerOn(); atRest(g) }, nil},
@@ -304,19 +306,19 @@ func TestRestoreRefusals(t *testing.T) {
 		"an unreachable host":               {"unreachable", func(g *fake.Rig) { g.World.Machines[fake.Hosts[2]].PowerOff() }, nil},
 		"no etcdutl":                        {"etcdutl", func(g *fake.Rig) { delete(g.World.Machines[fake.Hosts[1]].Programs, fake.UtilityPath) }, nil},
 		"etcdutl of another":                {"etcdutl", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Programs[fake.UtilityPath] = "3.5.35" }, nil},
-		"another minor":                     {"versions", nil, func(p *procedure.Restore) { p.Snapshot.Version = "3.6.16" }},
-		"more than the quota":               {"quota", nil, func(p *procedure.Restore) { p.Snapshot.Bytes = 20 << 30 }},
+		"another minor":                     {"versions", nil, func(p *backup.Restore) { p.Snapshot.Version = "3.6.16" }},
+		"more than the quota":               {"quota", nil, func(p *backup.Restore) { p.Snapshot.Bytes = 20 << 30 }},
 		"no room":                           {"disk", func(g *fake.Rig) { g.World.Machines[fake.Hosts[1]].Free = 100 << 20 }, nil},
-		"of another cluster":                {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID = 0xbad }},
-		"nothing known of it":               {"snapshot-cluster", nil, func(p *procedure.Restore) { p.Snapshot.ClusterID, p.Snapshot.PeerURLs = 0, nil }},
+		"of another cluster":                {"snapshot-cluster", nil, func(p *backup.Restore) { p.Snapshot.ClusterID = 0xbad }},
+		"nothing known of it":               {"snapshot-cluster", nil, func(p *backup.Restore) { p.Snapshot.ClusterID, p.Snapshot.PeerURLs = 0, nil }},
 		"consent is missing":                {"consent", nil, nil},
-		"authentication without a password": {"root-password", nil, func(p *procedure.Restore) { p.Auth = new(true) }},
+		"authentication without a password": {"root-password", nil, func(p *backup.Restore) { p.Auth = new(true) }},
 		"an old etcdutl": {"etcdutl", func(g *fake.Rig) {
 			for _, h := range fake.Hosts[:3] {
 				g.World.Machines[h].Programs[fake.UtilityPath] = "3.5.9"
 				g.World.Machines[h].Is("3.5.9")
 			}
-		}, func(p *procedure.Restore) { p.Snapshot.Version = "3.5.9" }},
+		}, func(p *backup.Restore) { p.Snapshot.Version = "3.5.9" }},
 		"a member elsewhere": {"unfenced", func(g *fake.Rig) { g.Write(fake.InventoryText(2, "", "")) }, nil},
 		"two hosts are absent": {"votes", func(g *fake.Rig) {
 			g.World.Machines[fake.Hosts[0]].PowerOff()
@@ -358,7 +360,7 @@ func TestRestoreOverAClusterThatIsOutOfReach(t *testing.T) {
 				g.Must(g.Snapshot())
 				r := g.Refusal(g.Reaching(reached...), g.Restore(time.Now()), "living-quorum")
 				require.NotEmpty(t, r.Risk)
-				for _, p := range []plan.Procedure{g.Create(), procedure.DestroyCluster{Stamp: fake.StampNow()}, procedure.PurgeCluster{}} {
+				for _, p := range []plan.Procedure{g.Create(), lifecycle.DestroyCluster{Stamp: fake.StampNow()}, lifecycle.PurgeCluster{}} {
 					op := g.Reaching(reached...)
 					g.Refusal(op, p, "silent-members")
 					require.Empty(t, op.Consent, "nobody agrees to what is not known")
@@ -419,7 +421,7 @@ func TestGiveUpARestore(t *testing.T) {
 		require.Len(t, restored.LivingVoters(), 3, "the restored cluster serves")
 		require.False(t, restored.Admin.Restoring.Done)
 
-		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		require.True(t, g.Look().Admin.Restoring.Done, "no later run may continue the restore")
 		for _, h := range fake.Hosts[:3] {
 			m := g.World.Machines[h]
@@ -516,7 +518,7 @@ func TestRestoreAfterItsClusterWasTakenDown(t *testing.T) {
 			if !met {
 				require.NoError(t, os.Remove(filepath.Join(g.Dir, ".etcdrill/cluster-id.etcd")))
 			}
-			g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+			g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 			time.Sleep(2 * time.Hour)
 			g.Must(g.Restore(time.Now()))
 			require.NotEqual(t, first, g.OnlyID())
@@ -554,7 +556,7 @@ func TestRestoreWaitsForTheVIP(t *testing.T) {
 				g.WithClients(3)
 				m := g.World.Machines[fake.PgHosts[0]]
 				if edited {
-					g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+					g.Must(membership.AddMember{Host: fake.Hosts[3]})
 					g.World.Mu.Lock()
 					m.StartVIP(time.Now())
 					g.World.Mu.Unlock()
@@ -690,7 +692,7 @@ func TestRestoreAgainIsEnded(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Must(g.Snapshot())
-		again := func() (*fake.Operator, procedure.Restore) {
+		again := func() (*fake.Operator, backup.Restore) {
 			p, op := g.Restore(time.Now()), g.Operator()
 			p.Again, op.Runner.Waive = true, []string{"living-quorum"}
 			return op, p

@@ -14,7 +14,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 // lastLinesOf runs a procedure, and returns its last lines as one.
@@ -81,7 +83,7 @@ func TestEarlierDataIsNoOldCopy(t *testing.T) {
 		require.NotContains(g.T, status, "does not need: "+earlier)
 		require.Contains(g.T, status, "does not need: "+moved)
 
-		shown := g.Must(procedure.PurgeCluster{}).Plan.Consent.Lines()
+		shown := g.Must(lifecycle.PurgeCluster{}).Plan.Consent.Lines()
 		require.Contains(g.T, strings.Join(shown, "\n"), earlier+"; it may be the last copy")
 	})
 }
@@ -99,11 +101,11 @@ func TestPurgeSparesOtherFilesInAnOldCopy(t *testing.T) {
 			g.MustAs(op, p)
 		}
 		waiving(fake.RollOut())
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.PurgeCluster{}, safeguard.SharedDirectory).Found, "notes.txt")
+		require.Contains(g.T, g.Refusal(g.Operator(), lifecycle.PurgeCluster{}, safeguard.SharedDirectory).Found, "notes.txt")
 
 		notes := asidesIn(g, first, config.DefaultDataDir)[0].Path + "/notes.txt"
 		g.OnHost(first, host.RemoveFile{Path: notes})
-		g.Must(procedure.PurgeCluster{})
+		g.Must(lifecycle.PurgeCluster{})
 		require.False(g.T, g.World.Machines[first].File("/data/etcd/.removed-copy/copy-abc").Exists)
 	})
 }
@@ -136,7 +138,7 @@ func TestUnitThatWasLeftBehindIsRepaired(t *testing.T) {
 		g.PutFile(first, config.UnitPath, unit) // as the last release left it
 		g.OnHost(first, host.Systemctl{Verb: host.DaemonReload})
 		g.OnHost(first, host.RemoveFile{Path: recordFile})
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 
 		g.PutFile(first, "/data/etcd/in-use", "")
 		require.Empty(g.T, dueIDs(g), "a working directory with other files is meant")
@@ -157,8 +159,8 @@ func TestNewMembersGetTheWALLink(t *testing.T) {
 		g.Write(fake.InventoryText(3, "", ""))
 		g.Ask("etcd_wal_dir: " + newWALDir)
 		g.Must(g.Create())
-		g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, "link /data/etcd/member/wal to /wal/etcd/wal")
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.KillAt(membership.AddMember{Host: fake.Hosts[3]}, "link /data/etcd/member/wal to /wal/etcd/wal")
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		for _, name := range fake.Hosts[:4] {
 			require.Equal(g.T, newWALDir+"/wal", walLink(g, name, config.DefaultDataDir), name)
 		}
@@ -186,7 +188,7 @@ func TestMoveToADiskThatIsMountedLate(t *testing.T) {
 			if c.dropIn != "" {
 				g.PutFile(first, config.UnitPath+".d/mounts.conf", "[Unit]\n"+c.dropIn+"\n")
 				g.OnHost(first, host.Systemctl{Verb: host.DaemonReload})
-				g.Must(procedure.Restart{Since: time.Now()})
+				g.Must(maintenance.Restart{Since: time.Now()})
 			}
 			followUps := strings.Join(textfmt.Strings(g.Must(fake.RollOut()).Plan.FollowUps()), "\n")
 			require.Equal(g.T, c.isNamed, strings.Contains(followUps, "add RequiresMountsFor=/srv/etcd"), "%+v", c)

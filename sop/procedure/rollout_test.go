@@ -15,7 +15,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -106,7 +108,7 @@ func TestOldPortStaysOpen(t *testing.T) {
 			g.Settle()
 			g.PutFile(odd, "/etc/app.conf", "etcd = https://"+fake.Hosts[0]+":2379,https://"+odd+":2479\n")
 			g.AskOf(odd, "etcd_client_files: [/etc/app.conf]")
-			g.Refusal(g.Operator(), procedure.RepairMember{Hosts: []string{odd}, Since: time.Now()}, safeguard.PortUnused)
+			g.Refusal(g.Operator(), membership.RepairMember{Hosts: []string{odd}, Since: time.Now()}, safeguard.PortUnused)
 		})
 	})
 }
@@ -180,10 +182,10 @@ func TestOtherPortsProtectTheCluster(t *testing.T) {
 		g.UpWith()
 		g.Ask("etcd_port: 2479\netcd_peer_port: 2480")
 		for _, p := range []plan.Procedure{
-			procedure.DestroyCluster{Stamp: fake.StampNow()},
-			procedure.PurgeCluster{},
-			procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()},
-			procedure.AddMember{Host: fake.Hosts[3]},
+			lifecycle.DestroyCluster{Stamp: fake.StampNow()},
+			lifecycle.PurgeCluster{},
+			membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()},
+			membership.AddMember{Host: fake.Hosts[3]},
 		} {
 			g.Refusal(g.Operator(), p, safeguard.InventoryAgrees)
 		}
@@ -221,7 +223,7 @@ func TestMoveNeverStartsFromTheOlderCopy(t *testing.T) {
 	t.Run("a copy that was overtaken is made again", func(t *testing.T) {
 		move(t, func(g *fake.Rig) {
 			g.KillAt(fake.RollOut(), "edit etcd.conf: use the new directory")
-			g.Must(procedure.StartMember{Hosts: []string{first}})
+			g.Must(maintenance.StartMember{Hosts: []string{first}})
 			require.Equal(g.T, config.DefaultDataDir, dataDir(g))
 			g.World.Sent = nil
 			g.Must(fake.RollOut())
@@ -233,7 +235,7 @@ func TestMoveNeverStartsFromTheOlderCopy(t *testing.T) {
 			g.KillAt(fake.RollOut(), "set aside /data/etcd")
 			g.EditConf(first, newDir, config.DefaultDataDir)
 			g.StopEtcd(first)
-			refusal := g.Refusal(g.Operator(), procedure.StartMember{Hosts: []string{first}}, safeguard.LastCopy)
+			refusal := g.Refusal(g.Operator(), maintenance.StartMember{Hosts: []string{first}}, safeguard.LastCopy)
 			require.Contains(g.T, refusal.Found, "has writes that")
 		})
 	})
@@ -298,7 +300,7 @@ func TestSpareHostDoesNotRefuseARestart(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Write(fake.InventoryText(4, "", ""))
-		require.True(g.T, g.Must(procedure.Restart{Since: time.Now()}).Changed)
+		require.True(g.T, g.Must(maintenance.Restart{Since: time.Now()}).Changed)
 	})
 }
 
@@ -311,12 +313,12 @@ func TestRepairEditsOnlyTheWrongSetting(t *testing.T) {
 		right := g.Content(odd, config.ConfPath)
 		g.StopEtcd(odd)
 		g.EditConf(odd, "election-timeout: 1000", "election-timeout: soon")
-		g.Must(procedure.RepairMember{Hosts: []string{odd}, Since: time.Now()})
+		g.Must(membership.RepairMember{Hosts: []string{odd}, Since: time.Now()})
 		require.Equal(g.T, right, g.Content(odd, config.ConfPath))
 
 		g.StopEtcd(odd)
 		g.EditConf(odd, "election-timeout: 1000", "election-timeout: [")
-		warnings := g.Must(procedure.RepairMember{Hosts: []string{odd}, Since: time.Now()}).Plan.WarningTexts()
+		warnings := g.Must(membership.RepairMember{Hosts: []string{odd}, Since: time.Now()}).Plan.WarningTexts()
 		require.Contains(g.T, strings.Join(warnings, "\n"), "does not have: log-level")
 	})
 }

@@ -20,7 +20,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
@@ -60,7 +63,7 @@ func TestMoveTakesTheUnitAlong(t *testing.T) {
 	prepare := func(g *fake.Rig) {
 		g.PutFile(first, dropIn, "[Unit]\nRequiresMountsFor=/data/etcd /data/etcd2\n")
 		g.OnHost(first, host.Systemctl{Verb: host.DaemonReload})
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 	}
 	withWish(t, "etcd_data: "+newDataDir, func(g *fake.Rig) {
 		prepare(g)
@@ -112,8 +115,8 @@ func TestMoveLeavesACopyThatIsNamedAndPurged(t *testing.T) {
 		require.Contains(g.T, g.Ending(fake.RollOut()), "/data/etcd/.removed-")
 		require.Contains(g.T, statusMessages(g), "old copy on "+first)
 		g.PutFile(first, "/data/etcd/.removed-other/member/snap/db", "of another etcd")
-		g.KillAt(procedure.PurgeCluster{}, "remove "+recordFile)
-		g.Must(procedure.PurgeCluster{})
+		g.KillAt(lifecycle.PurgeCluster{}, "remove "+recordFile)
+		g.Must(lifecycle.PurgeCluster{})
 		for _, name := range fake.Hosts[:3] {
 			require.False(g.T, g.World.Machines[name].File(recordFile).Exists)
 			for _, file := range g.World.Machines[name].Under(config.DefaultDataDir) {
@@ -134,7 +137,7 @@ func TestMovedWALIsLinkedAndMovesBack(t *testing.T) {
 		}
 		g.Must(fake.RollOut())
 		g.EditConf(first, "wal-dir:", "#wal-dir:") // Pigsty's template
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		require.Empty(g.T, dueIDs(g))
 
 		g.Ask("etcd_wal_dir: " + newWALDir + "\netcd_data: " + newDataDir)
@@ -274,7 +277,7 @@ func TestRolloutHasAWayOut(t *testing.T) {
 				g.Must(g.Restore(time.Now()))
 				g.Must(fake.RollOut())
 				require.Empty(g.T, dueIDs(g))
-				g.Must(procedure.PurgeCluster{})
+				g.Must(lifecycle.PurgeCluster{})
 				for _, h := range fake.Hosts[:3] {
 					for _, file := range append(g.World.Machines[h].Under("/data/etcd"), g.World.Machines[h].Under("/wal")...) {
 						require.NotEqual(g.T, ".wal", filepath.Ext(file), "%s on %s", file, h)
@@ -293,7 +296,7 @@ func TestRolloutHasAWayOut(t *testing.T) {
 				}
 				op := g.Operator()
 				op.Runner.Waive = []string{safeguard.Spare}
-				g.MustAs(op, procedure.RemoveMember{Host: gone, Stamp: fake.StampNow()})
+				g.MustAs(op, membership.RemoveMember{Host: gone, Stamp: fake.StampNow()})
 				noWALLeft(g, gone)
 			})
 		})
@@ -318,8 +321,8 @@ func TestMemberOutsideItsUnit(t *testing.T) {
 	withWish(t, "", func(g *fake.Rig) {
 		g.World.Machines[first].ByHand = true
 		require.Equal(g.T, []string{"member-outside-unit"}, dueIDs(g))
-		g.Refusal(g.Operator(), procedure.StopMember{Hosts: []string{first}}, safeguard.InUnit)
-		g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, safeguard.InUnit)
+		g.Refusal(g.Operator(), maintenance.StopMember{Hosts: []string{first}}, safeguard.InUnit)
+		g.Refusal(g.Operator(), maintenance.Restart{Since: time.Now()}, safeguard.InUnit)
 	})
 }
 
@@ -336,9 +339,9 @@ func TestSuppliedCertificate(t *testing.T) {
 			require.NoError(g.T, os.WriteFile(g.PKI().CertPath("etcd-1"), supplied, 0o644))
 
 			if isInstalled {
-				g.Must(procedure.RotateCerts{Since: time.Now()})
+				g.Must(rotation.RotateCerts{Since: time.Now()})
 			} else {
-				g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CertificateGiven)
+				g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.CertificateGiven)
 			}
 			require.Equal(g.T, isInstalled, pki.IssuedTo(g.CertOn(first), "dcs.example.test"))
 			require.Equal(g.T, isInstalled, string(supplied) == string(g.CertOn(first)))

@@ -22,7 +22,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -45,7 +47,7 @@ func TestRotateCA(t *testing.T) {
 		require.NoError(g.T, err)
 		require.True(g.T, now.Cert.Equal(was.Cert), "nothing is signed by the other one yet")
 		require.Contains(g.T, strings.Join(diagnose.RawFindings(g.Look()), "\n"), "is in progress: continue with")
-		g.NothingToDo(procedure.RotateAuthority{Phase: view.Trust})
+		g.NothingToDo(rotation.RotateAuthority{Phase: view.Trust})
 
 		g.Signing()
 		now, err = keys.Load()
@@ -56,8 +58,8 @@ func TestRotateCA(t *testing.T) {
 			require.True(g.T, pki.SignedBy(g.CertOn(h), now.SigningPEM()))
 		}
 		require.Contains(g.T, strings.Join(diagnose.RawFindings(g.Look()), "\n"), "is still trusted: finish the rotation with")
-		g.NothingToDo(procedure.RotateAuthority{Phase: view.Sign, Clients: true})
-		g.NothingToDo(procedure.RotateAuthority{Phase: view.Trust})
+		g.NothingToDo(rotation.RotateAuthority{Phase: view.Sign, Clients: true})
+		g.NothingToDo(rotation.RotateAuthority{Phase: view.Trust})
 
 		g.RotationPhase(view.Retire)
 		g.AllGotIn()
@@ -72,15 +74,15 @@ func TestRotateCA(t *testing.T) {
 		require.Equal(g.T, bearers, g.Bearers())
 		require.Equal(g.T, 1, pg.Timeline)
 		require.NotContains(g.T, strings.Join(diagnose.RawFindings(g.Look()), "\n"), "CA: ")
-		g.NothingToDo(procedure.RotateAuthority{Phase: view.Retire})
+		g.NothingToDo(rotation.RotateAuthority{Phase: view.Retire})
 		kept, err := filepath.Glob(filepath.Join(g.Dir, "files/pki/ca/retired-*/ca.key"))
 		require.NoError(g.T, err)
 		require.Len(g.T, kept, 1)
 
 		// A certificate from the old CA is rejected, and other procedures still work.
 		require.NotEmpty(g.T, g.World.Handshake(fake.TLSParty{Trust: now.CertPEM, Cert: g.OldCert(was)}, g.World.Machines[fake.Hosts[0]].Proc))
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		g.AllGotIn()
 	})
 }
@@ -97,10 +99,10 @@ func TestRotateCAWithChanges(t *testing.T) {
 				if s == view.Sign {
 					g.Signing()
 				}
-				g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-				g.Must(procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
-				g.Must(procedure.RotateCerts{Since: time.Now()})
-				g.Must(procedure.Restart{Since: time.Now()})
+				g.Must(membership.AddMember{Host: fake.Hosts[3]})
+				g.Must(membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
+				g.Must(rotation.RotateCerts{Since: time.Now()})
+				g.Must(maintenance.Restart{Since: time.Now()})
 				if s == view.Trust {
 					g.Signing()
 				}
@@ -133,14 +135,14 @@ func TestAbandonCA(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
 		was := g.Content(fake.Hosts[0], config.CAPath)
-		g.KillAt(procedure.RotateAuthority{Phase: view.Trust}, "restart etcd")
+		g.KillAt(rotation.RotateAuthority{Phase: view.Trust}, "restart etcd")
 		g.RotationPhase(view.Abandon)
 		g.AllGotIn()
 		require.Equal(g.T, was, g.Content(fake.Hosts[0], config.CAPath))
-		g.NothingToDo(procedure.RotateAuthority{Phase: view.Abandon})
+		g.NothingToDo(rotation.RotateAuthority{Phase: view.Abandon})
 		g.Trusting()
 		g.Signing()
-		g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: view.Abandon}, "ca-rotation")
+		g.Refusal(g.Operator(), rotation.RotateAuthority{Phase: view.Abandon}, "ca-rotation")
 	})
 }
 
@@ -152,7 +154,7 @@ func TestRotateCAWhereVIPManagerEnds(t *testing.T) {
 		g.WithCerts(3)
 		bearer, replica := g.World.Machines[fake.PgHosts[0]], g.World.Machines[fake.PgHosts[1]]
 		bearer.VIP.Dies, replica.VIP.Dies = fake.ClientURLs(1)[0], fake.ClientURLs(1)[0]
-		trust := procedure.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
+		trust := rotation.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
 		op := g.Operator()
 		_, err := op.Do(trust)
 		require.ErrorContains(g.T, err, "vip-manager on "+replica.Name+" is failed", op.Transcript())
@@ -174,11 +176,11 @@ func TestRotateCAWhereTheLastVIPManagerEnds(t *testing.T) {
 		g.WithCerts(3)
 		bearer := g.World.Machines[fake.PgHosts[0]]
 		bearer.VIP.Dies = fake.ClientURLs(1)[0]
-		trust := procedure.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
+		trust := rotation.RotateAuthority{Phase: view.Trust, Stamp: fake.StampNow()}
 		op := g.Operator()
 		_, err := op.Do(trust)
 		require.ErrorContains(g.T, err, "vip-manager on "+bearer.Name+" is failed", op.Transcript())
-		for _, p := range []procedure.RotateAuthority{trust, {Phase: view.Sign}} {
+		for _, p := range []rotation.RotateAuthority{trust, {Phase: view.Sign}} {
 			require.Equal(g.T, bearer.Name, g.Refusal(g.Operator(), p, "vip-managers-run").Host)
 		}
 		require.Contains(g.T, g.LookedAt(), "vip: vip-manager on "+bearer.Name+" has failed, exit status 1: the VIP 10.10.10.2 does not follow a failover from or to that host")
@@ -266,7 +268,7 @@ func TestRotateCARefusals(t *testing.T) {
 					c.spoil(g)
 				}
 				time.Sleep(time.Second)
-				g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: c.stride, Stamp: fake.StampNow()}, c.safeguard)
+				g.Refusal(g.Operator(), rotation.RotateAuthority{Phase: c.stride, Stamp: fake.StampNow()}, c.safeguard)
 			})
 		})
 	}
@@ -284,21 +286,21 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 		require.NoError(g.T, os.WriteFile(filepath.Join(g.Dir, ".etcdrill/cluster-id.etcd-b"), []byte("b0b\n"), 0o600))
 		other := func(s view.CAPhase) { // records a phase of etcd-b on this admin host
 			op := g.Operator()
-			j := op.Journal(procedure.RotateAuthority{Phase: s})
+			j := op.Journal(rotation.RotateAuthority{Phase: s})
 			for _, r := range []journal.Record{{State: journal.Began, Detail: "cluster b0b, plan 0"}, {State: journal.Finished}} {
-				r.Procedure = procedure.RotateAuthority{Phase: s}.String()
+				r.Procedure = rotation.RotateAuthority{Phase: s}.String()
 				require.NoError(g.T, j.Append(r))
 			}
 		}
 		other(view.Trust) // from an earlier rotation to another CA
 		g.Trusting()
-		r := g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: view.Sign, Clients: true}, "other-clusters")
+		r := g.Refusal(g.Operator(), rotation.RotateAuthority{Phase: view.Sign, Clients: true}, "other-clusters")
 		require.Equal(g.T, "first: CLUSTER=etcd-b etcdrill rotateCerts -ca=trust", r.Hint.Inline(func(c advice.Command) string {
 			return plan.FormatCommand(advice.Caller{}, view.View{}, c)
 		}))
 		other(view.Trust)
 		g.Signing()
-		r = g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: view.Retire, Stamp: fake.StampNow()}, "other-clusters")
+		r = g.Refusal(g.Operator(), rotation.RotateAuthority{Phase: view.Retire, Stamp: fake.StampNow()}, "other-clusters")
 		require.Contains(g.T, r.Hint.String(), "-ca=sign")
 		other(view.Sign)
 		g.RotationPhase(view.Retire)
@@ -326,7 +328,7 @@ func caBelow(g *fake.Rig) {
 func TestPlanRotateCAWithoutRoot(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		plan, v, err := g.Plain().Runner.Explain(context.Background(), procedure.RotateAuthority{Phase: view.Trust})
+		plan, v, err := g.Plain().Runner.Explain(context.Background(), rotation.RotateAuthority{Phase: view.Trust})
 		require.NoError(g.T, err)
 		require.Empty(g.T, plan.Objections(v))
 		require.Contains(g.T, plan.Text(v), "? clients-reachable: "+config.PatroniPath+" on 10.10.10.15, 10.10.10.16 is not known without root")
@@ -350,12 +352,12 @@ func TestRotateCAWithOwnFiles(t *testing.T) {
 			return op
 		}
 		g.Trusting()
-		g.Refusal(as(), procedure.RotateAuthority{Phase: view.Sign}, "own-files")
+		g.Refusal(as(), rotation.RotateAuthority{Phase: view.Sign}, "own-files")
 		g.Signing()
 		bundle, err := os.ReadFile(filepath.Join(g.Dir, "files/pki/ca/ca.crt"))
 		require.NoError(g.T, err)
 		require.NoError(g.T, os.WriteFile(own.CA, bundle, 0o600))
-		g.Refusal(as(), procedure.RotateAuthority{Phase: view.Retire}, "own-files")
+		g.Refusal(as(), rotation.RotateAuthority{Phase: view.Retire}, "own-files")
 	})
 }
 
@@ -367,12 +369,12 @@ func TestRotateCALeavesServersAlone(t *testing.T) {
 		g.Trusting()
 		was := g.Content(fake.PgHosts[0], fake.ClientCert)
 		op := g.Operator()
-		res, err := op.Do(procedure.RotateAuthority{Phase: view.Sign})
+		res, err := op.Do(rotation.RotateAuthority{Phase: view.Sign})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, res.Plan.WarningTexts()[0], "so it is not changed")
 		require.Equal(g.T, was, g.Content(fake.PgHosts[0], fake.ClientCert))
-		g.Refusal(g.Operator(), procedure.RotateAuthority{Phase: view.Retire}, "clients-renewed")
-		g.Must(procedure.RotateAuthority{Phase: view.Sign, Clients: true})
+		g.Refusal(g.Operator(), rotation.RotateAuthority{Phase: view.Retire}, "clients-renewed")
+		g.Must(rotation.RotateAuthority{Phase: view.Sign, Clients: true})
 		require.NotEqual(g.T, was, g.Content(fake.PgHosts[0], fake.ClientCert))
 		g.AllGotIn()
 	})

@@ -19,7 +19,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -46,7 +48,7 @@ func TestRotateCerts(t *testing.T) {
 		for _, h := range fake.Hosts[:3] {
 			was[h], pids[h] = g.CertOn(h), g.World.Machines[h].Proc.Pid
 		}
-		p := procedure.RotateCerts{Since: time.Now(), Soak: 20 * time.Second}
+		p := rotation.RotateCerts{Since: time.Now(), Soak: 20 * time.Second}
 		began := time.Now()
 		var order []string
 		g.World.Hazards = func(where, what string) fake.Fault {
@@ -68,7 +70,7 @@ func TestRotateCerts(t *testing.T) {
 		}
 		g.NothingToDo(p)
 		time.Sleep(time.Hour)
-		res := g.Must(procedure.RotateCerts{Since: time.Now()})
+		res := g.Must(rotation.RotateCerts{Since: time.Now()})
 		require.False(g.T, res.Plan.Empty(), "another rotation is another event")
 	})
 }
@@ -85,7 +87,7 @@ func TestRotateCertsMissesAVoter(t *testing.T) {
 			}
 		}
 		from := len(g.World.Sent)
-		g.Refused(op, procedure.RotateCerts{Since: time.Now()}, "voters-answer")
+		g.Refused(op, rotation.RotateCerts{Since: time.Now()}, "voters-answer")
 		require.Empty(g.T, g.Acts(from))
 	})
 }
@@ -96,9 +98,9 @@ func TestRotateCertsThatExpireSoon(t *testing.T) {
 		g.Write(fake.InventoryText(3, "", "        cert_validity: 40d\n"))
 		g.UpWith()
 		time.Sleep(20 * 24 * time.Hour)
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "certificates")
-		g.Must(procedure.RotateCerts{Since: time.Now()})
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "certificates")
+		g.Must(rotation.RotateCerts{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 	})
 }
 
@@ -129,17 +131,17 @@ func TestRotateExpiredCerts(t *testing.T) {
 				for _, h := range ended {
 					old[h] = g.CertOn(h)
 				}
-				g.Must(procedure.RotateCerts{Since: time.Now()})
+				g.Must(rotation.RotateCerts{Since: time.Now()})
 				for h, text := range old {
 					g.World.Machines[h].Files[config.ServerCertPath].Content = text
 				}
 				time.Sleep(26 * 24 * time.Hour)
 				g.Lead(fake.Hosts[0])
 				op := rejectingExpiredCerts(g, g.Operator())
-				res, err := op.Do(procedure.RotateCerts{Since: time.Now()})
+				res, err := op.Do(rotation.RotateCerts{Since: time.Now()})
 				require.NoError(t, err, op.Transcript())
 				require.Len(t, res.View.LivingVoters(), 3)
-				require.Empty(t, procedure.HostsWithExpiredCerts(res.View))
+				require.Empty(t, rotation.HostsWithExpiredCerts(res.View))
 			})
 		})
 	}
@@ -169,7 +171,7 @@ func TestRotateCertsRefusals(t *testing.T) {
 				g.UpWith()
 				c.spoil(g)
 				time.Sleep(time.Minute)
-				g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, c.safeguard)
+				g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, c.safeguard)
 			})
 		})
 	}
@@ -185,7 +187,7 @@ func TestRotateCertsThatAreNotTaken(t *testing.T) {
 		old := g.CertOn(fake.Hosts[1])
 		g.Etcd().Stuck = map[uint64][]byte{g.IDOn(fake.Hosts[1]): old}
 		op := g.Operator()
-		_, err := op.Do(procedure.RotateCerts{Since: time.Now()})
+		_, err := op.Do(rotation.RotateCerts{Since: time.Now()})
 		require.ErrorContains(g.T, err, "still presents a different certificate")
 		require.Equal(g.T, 1, strings.Count(strings.Join(g.World.Sent, "\n"), "write "+config.ServerCertPath)-3, "three were written when it was created")
 	})

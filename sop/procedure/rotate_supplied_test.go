@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 )
 
 // supplyCert signs a certificate at some time, and puts it into files/pki for a member.
@@ -55,7 +55,7 @@ func TestSuppliedCertificateLacksAName(t *testing.T) {
 			like.IPAddresses = slices.DeleteFunc(like.IPAddresses, net.ParseIP(c.lost).Equal)
 			supplyCert(g, "etcd-1", like, time.Now())
 
-			renew := procedure.RotateCerts{Since: time.Now()}
+			renew := rotation.RotateCerts{Since: time.Now()}
 			if c.isInstalled {
 				require.Contains(g.T, strings.Join(textfmt.Strings(g.Must(renew).Plan.FollowUps()), "\n"), c.lost)
 			} else {
@@ -71,10 +71,10 @@ func TestStoredCertificateThatIsNotNewerIsKept(t *testing.T) {
 	withWish(t, "", func(g *fake.Rig) {
 		before := time.Now()
 		time.Sleep(time.Hour)
-		g.Must(procedure.RotateCerts{Since: time.Now()})
+		g.Must(rotation.RotateCerts{Since: time.Now()})
 		time.Sleep(time.Hour)
 		supplied := supplyCert(g, "etcd-1", certs.Leaf(g.CertOn(fake.Hosts[0])), before)
-		g.Must(procedure.RotateCerts{Since: time.Now()})
+		g.Must(rotation.RotateCerts{Since: time.Now()})
 
 		copies, _ := filepath.Glob(g.PKI().CertPath("*") + ".supplied-*") // the pattern is valid
 		require.Len(g.T, copies, 1)
@@ -98,12 +98,12 @@ func TestSuppliedCertificatesReplaceExpiredOnesWithoutTheCAKey(t *testing.T) {
 		require.NoError(g.T, os.Remove(filepath.Join(filepath.Dir(last), "../ca/ca.key")))
 
 		require.NoError(g.T, os.WriteFile(last, g.CertOn(fake.Hosts[2]), 0o644))
-		r := g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, safeguard.CAKey)
+		r := g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, safeguard.CAKey)
 		require.Contains(g.T, r.Hint.String(), g.PKI().CSRPath("etcd-3"))
 		require.NotContains(g.T, r.Hint.String(), "etcd-1")
 
 		require.NoError(g.T, os.WriteFile(last, supplied[2], 0o644))
-		g.Must(procedure.RotateCerts{Since: time.Now()})
+		g.Must(rotation.RotateCerts{Since: time.Now()})
 		for i, cert := range supplied {
 			require.Equal(g.T, string(cert), string(g.CertOn(fake.Hosts[i])))
 		}

@@ -12,19 +12,19 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// votersAgree returns the safeguards that a quorum has one cluster ID and one member list, followed by more.
-func votersAgree(more ...plan.Safeguard) []plan.Safeguard {
+// VotersAgree returns the safeguards that a quorum has one cluster ID and one member list, followed by more.
+func VotersAgree(more ...plan.Safeguard) []plan.Safeguard {
 	return append([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList()}, more...)
 }
 
-// allMembersReachable returns the safeguards that every voter answers and that every member's host
+// AllMembersReachable returns the safeguards that every voter answers and that every member's host
 // is reachable.
-func allMembersReachable() []plan.Safeguard {
-	return []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()}
+func AllMembersReachable() []plan.Safeguard {
+	return []plan.Safeguard{guard.EveryVoterAnswers(), MemberHostsReachable()}
 }
 
-// memberHostsReachable checks that every member's host is reachable.
-func memberHostsReachable() plan.Safeguard {
+// MemberHostsReachable checks that every member's host is reachable.
+func MemberHostsReachable() plan.Safeguard {
 	return plan.Check(safeguard.Reachable, func(v view.View) error {
 		for _, m := range v.Members {
 			h := v.HostOf(m)
@@ -43,8 +43,8 @@ func memberHostsReachable() plan.Safeguard {
 	})
 }
 
-// rewordRefusal returns s with a function that changes the text of its refusal.
-func rewordRefusal(s plan.Safeguard, reword func(view.View, *plan.Refusal)) plan.Safeguard {
+// RewordRefusal returns s with a function that changes the text of its refusal.
+func RewordRefusal(s plan.Safeguard, reword func(view.View, *plan.Refusal)) plan.Safeguard {
 	holds := s.Holds
 	s.Holds = func(v view.View) error {
 		err := holds(v)
@@ -56,9 +56,9 @@ func rewordRefusal(s plan.Safeguard, reword func(view.View, *plan.Refusal)) plan
 	return s
 }
 
-// replaceSafeguards returns a copy of needs in which each safeguard in others replaces those with the
+// ReplaceSafeguards returns a copy of needs in which each safeguard in others replaces those with the
 // same name.
-func replaceSafeguards(needs []plan.Safeguard, others ...plan.Safeguard) []plan.Safeguard {
+func ReplaceSafeguards(needs []plan.Safeguard, others ...plan.Safeguard) []plan.Safeguard {
 	needs = slices.Clone(needs)
 	for i, s := range needs {
 		for _, o := range others {
@@ -70,15 +70,15 @@ func replaceSafeguards(needs []plan.Safeguard, others ...plan.Safeguard) []plan.
 	return needs
 }
 
-// replaceStepSafeguards applies replaceSafeguards to the safeguards of each step.
-func replaceStepSafeguards(steps []plan.Step, others ...plan.Safeguard) []plan.Step {
+// ReplaceStepSafeguards applies replaceSafeguards to the safeguards of each step.
+func ReplaceStepSafeguards(steps []plan.Step, others ...plan.Safeguard) []plan.Step {
 	for i := range steps {
-		steps[i].Needs = replaceSafeguards(steps[i].Needs, others...)
+		steps[i].Needs = ReplaceSafeguards(steps[i].Needs, others...)
 	}
 	return steps
 }
 
-// withoutSafeguard removes the safeguards with a name from needs.
-func withoutSafeguard(needs []plan.Safeguard, name string) []plan.Safeguard {
+// WithoutSafeguard removes the safeguards with a name from needs.
+func WithoutSafeguard(needs []plan.Safeguard, name string) []plan.Safeguard {
 	return slices.DeleteFunc(needs, func(s plan.Safeguard) bool { return s.Name == name })
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -30,11 +30,11 @@ func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
 				g.UpWith()
 				before := filepath.Join(fake.TempDir(g.T), "other")
 				require.NoError(g.T, os.CopyFS(before, os.DirFS(g.Dir)))
-				g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, at)
+				g.KillAt(membership.AddMember{Host: fake.Hosts[3]}, at)
 				want := g.World.Machines[fake.Hosts[3]].File(config.ServerCertPath).Content
 				g.Dir = before
 				op := g.OperatorAt(before, "admin2")
-				_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+				_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 				require.NoError(g.T, err, op.Transcript())
 				require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 				g.ReferencesName(1, 2, 3, 4)
@@ -43,7 +43,7 @@ func TestAddGoesOnFromAnotherAdminHost(t *testing.T) {
 				if at == "remove the join drop-in" || at == "update etcdctl.sh" {
 					require.Equal(g.T, want, g.World.Machines[fake.Hosts[3]].File(config.ServerCertPath).Content, "a voter keeps its certificate")
 				}
-				g.NothingToDo(procedure.AddMember{Host: fake.Hosts[3]})
+				g.NothingToDo(membership.AddMember{Host: fake.Hosts[3]})
 			})
 		})
 	}
@@ -88,7 +88,7 @@ func TestGoesOnFromAnotherAdminHost(t *testing.T) {
 func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for safeguard, p := range map[string]plan.Procedure{"no-member-yet": procedure.AddMember{Host: fake.Hosts[3]}, "new-hosts": fake.To(1, 2, 3, 4)} {
+	for safeguard, p := range map[string]plan.Procedure{"no-member-yet": membership.AddMember{Host: fake.Hosts[3]}, "new-hosts": fake.To(1, 2, 3, 4)} {
 		t.Run(p.String(), func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.UpWith()
@@ -143,7 +143,7 @@ func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
 			for i := range 3 {
 				op := unaware(g)
 				g.Dir = filepath.Dir(op.Site.Inventory)
-				_, err := op.Do(procedure.ReplaceMember{Old: fake.Hosts[i], New: fake.Hosts[3+i], Stamp: fake.StampNow()})
+				_, err := op.Do(membership.ReplaceMember{Old: fake.Hosts[i], New: fake.Hosts[3+i], Stamp: fake.StampNow()})
 				require.NoError(g.T, err, op.Transcript())
 				patronisSeeEtcd(g)
 			}
@@ -153,10 +153,10 @@ func TestPatroniKeepsEtcdFromAnotherAdminHost(t *testing.T) {
 		fake.InFakeTime(t, 1, func(g *fake.Rig) {
 			g.WithClients(1)
 			for _, h := range fake.Hosts[1:4] {
-				g.Must(procedure.AddMember{Host: h})
+				g.Must(membership.AddMember{Host: h})
 			}
 			op := unaware(g)
-			_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+			_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 			require.NoError(g.T, err, op.Transcript())
 			patronisSeeEtcd(g)
 		})
@@ -182,7 +182,7 @@ func TestInventoryIsSavedMeanwhile(t *testing.T) {
 				g.Write(text)
 			}()
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, g.Read(), "# he was here")
 	})
@@ -193,12 +193,12 @@ func TestInventoryToBeEditedByHand(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Write(strings.Replace(g.Read(), "      hosts:\n", "      hosts: &shared\n", 1) + "    monitor: { hosts: *shared }\n")
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "inventory-writable")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "inventory-writable")
 		require.Contains(g.T, r.Hint.String(), "-inventory=none")
 
 		op := g.Operator()
 		op.Site.Edit = "none"
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 	})
 }

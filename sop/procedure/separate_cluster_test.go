@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -56,10 +56,10 @@ func TestACopyOnAnotherHostIsNotTheCluster(t *testing.T) {
 		v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{Subjects: []string{name}})
 		require.NoError(g.T, err)
 		require.Len(g.T, v.LivingVoters(), 3)
-		g.Refusal(g.Operator(), procedure.AddMember{Host: name}, "blank-host")
+		g.Refusal(g.Operator(), membership.AddMember{Host: name}, "blank-host")
 
 		g.StopEtcd(fake.Hosts[:3]...)
-		onCopy := []plan.Procedure{procedure.AddMember{Host: name}, fake.Replace(1, 4), fake.To(4), procedure.RemoveMember{Host: name}}
+		onCopy := []plan.Procedure{membership.AddMember{Host: name}, fake.Replace(1, 4), fake.To(4), membership.RemoveMember{Host: name}}
 		for _, p := range onCopy {
 			require.Contains(g.T, g.Refusal(g.Operator(), p, "quorum").Found, "only an etcd on "+name, p.String())
 		}
@@ -72,7 +72,7 @@ func TestACopyInTheInventoryIsNotTheCluster(t *testing.T) {
 		require.Len(g.T, g.Examine().LivingVoters(), 3)
 		g.Must(g.Snapshot())
 		require.Len(g.T, g.Look().Admin.Snapshot.Members, 3)
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[0]}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[0]}} {
 			require.Contains(g.T, g.Refusal(g.Operator(), p, "one-cluster").Found, "separate cluster")
 		}
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -30,7 +30,7 @@ func TestABackupComesFromAMemberThatAgreesWithTheOthers(t *testing.T) {
 					damage()
 				}
 			}
-			return g.MustAs(op, procedure.Snapshot{File: filepath.Join(t.TempDir(), name)}).View
+			return g.MustAs(op, backup.Snapshot{File: filepath.Join(t.TempDir(), name)}).View
 		}
 		v := backUp("first.db")
 		require.Len(t, v.Admin.Snapshot.Comparison.Agree, 1)

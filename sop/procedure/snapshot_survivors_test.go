@@ -14,7 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -50,11 +51,11 @@ func TestLogOnADiskOfItsOwn(t *testing.T) {
 				g.World.Machines[h].Mounts[disk] = true
 			}
 			g.UpWith()
-			g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+			g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 			time.Sleep(time.Minute)
 			g.UpWith()
-			g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-			g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+			g.Must(membership.AddMember{Host: fake.Hosts[3]})
+			g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 			for _, h := range fake.Hosts[:4] {
 				require.Len(t, g.World.Machines[h].DirFacts(disk).Aside, 1)
 			}
@@ -256,7 +257,7 @@ func TestSurvivorsGoOnWithTheRoomThatIsLeft(t *testing.T) {
 func TestSurvivorIsALearner(t *testing.T) {
 	fake.InFakeTime(t, 1, func(g *fake.Rig) {
 		g.UpWith()
-		g.KillAt(procedure.AddMember{Host: fake.Hosts[1]}, "promote to voter")
+		g.KillAt(membership.AddMember{Host: fake.Hosts[1]}, "promote to voter")
 		g.Lose(fake.Hosts[0])
 		time.Sleep(2 * time.Second)
 		g.Waive = fake.LostHosts(fake.Hosts[0])

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
@@ -28,7 +29,7 @@ func TestSnapshot(t *testing.T) {
 		g.Lead(fake.Hosts[0])
 		time.Sleep(time.Second)
 		file := filepath.Join(g.Dir, "my.db")
-		p := procedure.Snapshot{File: file, Since: time.Now()}
+		p := backup.Snapshot{File: file, Since: time.Now()}
 		from := len(g.World.Sent)
 		res := g.Must(p)
 		require.Len(g.T, g.World.Sent, from, "a snapshot changes nothing, and takes no lock")
@@ -42,7 +43,7 @@ func TestSnapshot(t *testing.T) {
 		require.NoError(g.T, err)
 		require.Equal(g.T, os.FileMode(0o600), info.Mode().Perm())
 		g.NothingToDo(p)
-		g.Refusal(g.Operator(), procedure.Snapshot{File: file, Since: time.Now(), Exists: true}, "no-overwriting")
+		g.Refusal(g.Operator(), backup.Snapshot{File: file, Since: time.Now(), Exists: true}, "no-overwriting")
 	})
 }
 
@@ -54,7 +55,7 @@ func TestSnapshotAmongOthers(t *testing.T) {
 		g.UpWith()
 		early := g.Operator()
 		early.Site.Now = func() time.Time { return time.Now().Add(8 * time.Hour) }
-		_, err := early.Do(procedure.Snapshot{File: g.File(), Since: early.Site.Now()})
+		_, err := early.Do(backup.Snapshot{File: g.File(), Since: early.Site.Now()})
 		require.NoError(g.T, err, early.Transcript())
 		for i, state := range []journal.State{journal.Recorded, journal.Answered} {
 			op := g.Operator()
@@ -66,7 +67,7 @@ func TestSnapshotAmongOthers(t *testing.T) {
 				}
 			}
 			began := time.Now()
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3+i]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[3+i]})
 			require.NoError(g.T, err, op.Transcript())
 			require.Less(g.T, time.Since(began), time.Minute)
 			require.True(g.T, slices.ContainsFunc(op.Records, func(r journal.Record) bool { return r.Title == "save a snapshot" && r.State == journal.Done }), op.Transcript())
@@ -112,7 +113,7 @@ func TestRoomForASnapshot(t *testing.T) {
 			op.Site.Free = func(string) int64 { return n }
 			return op
 		}
-		p := procedure.AddMember{Host: fake.Hosts[3]}
+		p := membership.AddMember{Host: fake.Hosts[3]}
 		r := g.Refusal(free(size+guard.WALPreallocation-1), p, "snapshot-room")
 		require.Contains(t, r.Found, "the admin host has")
 		for i := range statedir.SnapshotsToKeep {

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 func TestStopMemberKeepsKnownClients(t *testing.T) {
@@ -21,7 +21,7 @@ func TestStopMemberKeepsKnownClients(t *testing.T) {
 			require.NoError(t, err)
 			g.PutFile(client, path, string(content))
 		}
-		stopFirst := procedure.StopMember{Hosts: []string{fake.Hosts[0]}}
+		stopFirst := maintenance.StopMember{Hosts: []string{fake.Hosts[0]}}
 		onlyFirst := " on " + client + " lists no running member other than " + fake.Hosts[0]
 
 		list(config.PatroniPath, config.EditPatroni, 1)
@@ -38,7 +38,7 @@ func TestStopMemberKeepsKnownClients(t *testing.T) {
 		require.Contains(t, g.Refusal(g.Operator(), stopFirst, safeguard.StaleClients).Found,
 			config.PatroniPath+onlyFirst+": Patroni discovers no other member")
 
-		g.Must(procedure.StopMember{Hosts: []string{fake.Hosts[2]}})
+		g.Must(maintenance.StopMember{Hosts: []string{fake.Hosts[2]}})
 	})
 }
 
@@ -46,8 +46,8 @@ func TestStopMemberKeepsTheHashOfASoundMember(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Alarm(fake.Hosts[1])
-		sound := procedure.StopMember{Hosts: []string{fake.Hosts[0]}}
+		sound := maintenance.StopMember{Hosts: []string{fake.Hosts[0]}}
 		require.Contains(t, g.Refusal(g.Operator(), sound, safeguard.NoAlarm).Found, "CORRUPT")
-		g.Must(procedure.StopMember{Hosts: []string{fake.Hosts[1]}})
+		g.Must(maintenance.StopMember{Hosts: []string{fake.Hosts[1]}})
 	})
 }

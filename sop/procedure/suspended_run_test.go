@@ -16,7 +16,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -125,7 +126,7 @@ func TestRestoreGoesOnIfOnlyItsLockIsGone(t *testing.T) {
 func TestConsentDoesNotCoverNewerWrites(t *testing.T) {
 	repair := func(g *fake.Rig, op *fake.Operator) {
 		dropHostLocks(g, fake.Hosts[:3]...)
-		g.MustAs(op, procedure.StartMember{Hosts: fake.Hosts[:2]})
+		g.MustAs(op, maintenance.StartMember{Hosts: fake.Hosts[:2]})
 		g.Etcd().Revision += 20
 	}
 	t.Run("the run was suspended", func(t *testing.T) {
@@ -179,7 +180,7 @@ func TestKeyIsCheckedAfterTheJournalIsWritten(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			var roles string
-			s := suspendAt(g, procedure.AddMember{Host: fake.Hosts[3]}, id, func() {
+			s := suspendAt(g, membership.AddMember{Host: fake.Hosts[3]}, id, func() {
 				for lease := range g.Etcd().Leases {
 					g.Etcd().Revoke(lease)
 				}

@@ -10,7 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -47,7 +49,7 @@ func TestSnapshotIsOfNow(t *testing.T) {
 				g.UpWith()
 				g.Lead(fake.Hosts[(i+1)%3])
 				ail(g, fake.Hosts[i])
-				res := g.Must(procedure.Snapshot{File: g.File(), Since: time.Now()})
+				res := g.Must(backup.Snapshot{File: g.File(), Since: time.Now()})
 				require.NotContains(g.T, res.View.Admin.Snapshot.From, fake.Hosts[i])
 			})
 		}
@@ -60,7 +62,7 @@ func TestSnapshotWithoutQuorum(t *testing.T) {
 		g.UpWith()
 		g.World.Machines[fake.Hosts[1]].PowerOff()
 		cutOff(g, fake.Hosts[2])
-		r := g.Refusal(g.Operator(), procedure.Snapshot{File: g.File(), Since: time.Now()}, "quorum")
+		r := g.Refusal(g.Operator(), backup.Snapshot{File: g.File(), Since: time.Now()}, "quorum")
 		require.Contains(g.T, r.Found, "2 of 3 voters answer, but they do not form a quorum")
 	})
 }
@@ -75,7 +77,7 @@ func TestRemoveUnhealthyMember(t *testing.T) {
 			ail(g, fake.Hosts[0])
 			g.Etcd().Head += 10_000
 			time.Sleep(time.Second)
-			g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+			g.Must(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 			require.Equal(g.T, fake.VotersText(2, 3, 4), g.Roles())
 			gone(g, fake.Hosts[0])
 		})
@@ -90,8 +92,8 @@ func TestRemoveOneOfTwoDead(t *testing.T) {
 		g.World.Machines[fake.Hosts[2]].Kill()
 		g.World.Machines[fake.Hosts[3]].Kill()
 		time.Sleep(5 * time.Second)
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		require.Equal(g.T, fake.VotersText(1, 2, 5), g.Roles())
 	})
 }
@@ -103,7 +105,7 @@ func TestRemoveLivingBesideADead(t *testing.T) {
 		g.UpWith()
 		g.World.Machines[fake.Hosts[2]].Kill()
 		time.Sleep(5 * time.Second)
-		g.Refusal(g.Operator(), procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}, "voters-answer")
+		g.Refusal(g.Operator(), membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}, "voters-answer")
 	})
 }
 
@@ -118,11 +120,11 @@ func TestCutOffIsAsGoodAsDead(t *testing.T) {
 		v := g.Look()
 		require.Equal(g.T, view.Votes{Voters: 3, Dead: 1}, v.Votes())
 		require.Regexp(g.T, `it\s+is\s+partitioned\s+from\s+them`, report.ReportOf(v).Text())
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "one-cluster")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "one-cluster")
 		require.Equal(g.T, fake.Hosts[0], r.Host)
 		require.Contains(g.T, r.Hint.String(), "removeMember "+fake.Hosts[0])
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(2, 3, 4), g.Roles())
 	})
 }
@@ -137,9 +139,9 @@ func TestDiskHangsMeanwhile(t *testing.T) {
 		never       string
 		safeguard   string
 	}{
-		{"wait until the member answers", fake.Hosts[1], func() plan.Procedure { return procedure.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "systemctl restart etcd.service on " + fake.Hosts[2], "voters-keep-up"},
-		{"start etcd", fake.Hosts[3], func() plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "promote at", "voters-keep-up"},
-		{"save a snapshot", "", func() plan.Procedure { return procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()} }, "remove at", "probe-write"},
+		{"wait until the member answers", fake.Hosts[1], func() plan.Procedure { return maintenance.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "systemctl restart etcd.service on " + fake.Hosts[2], "voters-keep-up"},
+		{"start etcd", fake.Hosts[3], func() plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "promote at", "voters-keep-up"},
+		{"save a snapshot", "", func() plan.Procedure { return membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()} }, "remove at", "probe-write"},
 	} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()

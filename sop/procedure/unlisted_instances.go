@@ -20,7 +20,7 @@ func NeedsRoster(p plan.Procedure, v view.View) bool {
 		return true
 	}
 	pl, err := p.Plan(v)
-	return err == nil && repairBy(p, pl, v).LetsIn
+	return err == nil && RepairBy(p, pl, v).LetsIn
 }
 
 // replacesKeys is true for a restore and a rebuild, which pause every scope, whether its hosts are known or not.
@@ -31,7 +31,7 @@ func requireListedInstances(p plan.Procedure, pl *plan.Plan, v view.View) {
 	if _, hasLiveScopes := v.LiveScopes(); (v.Roster == nil && !hasLiveScopes) || replacesKeys(plan.TraitsOf(p)) {
 		return
 	}
-	repair := repairBy(p, *pl, v)
+	repair := RepairBy(p, *pl, v)
 	if !repair.LetsIn {
 		return
 	}
@@ -39,15 +39,15 @@ func requireListedInstances(p plan.Procedure, pl *plan.Plan, v view.View) {
 	atRisk := slices.DeleteFunc(recovery.UnlistedScopes(v, keysMayHaveExpired), func(u recovery.Unlisted) bool {
 		return u.IsPaused() || (recovery.AcceptsWrites(v) && u.HasLeaderKey())
 	})
-	pl.Needs = append(slices.Clip(pl.Needs), needAllListed(pl, v, atRisk)...)
+	pl.Needs = append(slices.Clip(pl.Needs), NeedAllListed(pl, v, atRisk)...)
 	if v.Roster != nil && v.Roster.Problem != "" {
-		announce(pl, v, advice.Notef("Patroni's keys could not be read, so the run protects only the "+
+		Announce(pl, v, advice.Notef("Patroni's keys could not be read, so the run protects only the "+
 			"PostgreSQL hosts in the inventory: %s", v.Roster.Problem))
 	}
 }
 
-// needAllListed returns the safeguard for some unlisted scopes, if there are any. It notes those that belong to others.
-func needAllListed(pl *plan.Plan, v view.View, scopes []recovery.Unlisted) []plan.Safeguard {
+// NeedAllListed returns the safeguard for some unlisted scopes, if there are any. It notes those that belong to others.
+func NeedAllListed(pl *plan.Plan, v view.View, scopes []recovery.Unlisted) []plan.Safeguard {
 	var foreign []string
 	for _, u := range scopes {
 		if u.IsForeign {
@@ -56,7 +56,7 @@ func needAllListed(pl *plan.Plan, v view.View, scopes []recovery.Unlisted) []pla
 	}
 	if len(foreign) > 0 {
 		note := advice.Notef("left to Patroni, as %s says: %s", varname.ForeignScopes, plan.JoinFirstFew(foreign))
-		announce(pl, v, note.As(advice.Information))
+		Announce(pl, v, note.As(advice.Information))
 	}
 	if len(foreign) == len(scopes) {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 // onUnlistedShop runs a test on a healthy site whose inventory has only some hosts of shop.
@@ -54,7 +54,7 @@ func inventoryLinesIn(t require.TestingT, text string) string {
 }
 
 func TestUnlistedInstances(t *testing.T) {
-	startTwo := procedure.StartMember{Hosts: fake.Hosts[:2]}
+	startTwo := maintenance.StartMember{Hosts: fake.Hosts[:2]}
 	loseQuorum := func(s shop) { s.StopEtcd(startTwo.Hosts...) }
 	for _, repair := range []plan.Procedure{startTwo, startCluster, pauseShop} {
 		onUnlistedShop(t, repair.String()+" is refused", nil, func(s shop) {
@@ -96,7 +96,7 @@ func TestUnlistedInstances(t *testing.T) {
 		require.Empty(s.T, hostsWithStep(s.MustAs(op, stopCluster).Plan, plan.StepPausePatroni))
 	})
 	onUnlistedShop(t, "a planned change is not refused", nil, func(s shop) {
-		s.Must(procedure.Restart{Since: time.Now()})
+		s.Must(maintenance.Restart{Since: time.Now()})
 	})
 	onUnlistedShop(t, "a paused cluster promotes nothing", nil, func(s shop) {
 		s.put("/pg/shop/config", `{"pause":true}`)

@@ -18,7 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -72,7 +73,7 @@ func TestUpgrade(t *testing.T) {
 				}
 				g.World.Sent = nil
 				op := g.Operator()
-				_, err := op.Do(procedure.Upgrade{Version: c.to})
+				_, err := op.Do(maintenance.Upgrade{Version: c.to})
 				require.NoError(g.T, err, op.Transcript())
 				require.Equal(g.T, fake.RunningText(c.to, 3), g.Running())
 				var brought, restarted []string
@@ -92,7 +93,7 @@ func TestUpgrade(t *testing.T) {
 				if c.name != "one that is in place" {
 					require.Equal(g.T, c.from, g.World.Machines[fake.Hosts[1]].Programs["/usr/bin/etcd-"+c.from], "what was there is kept")
 				}
-				again, err := g.Operator().Do(procedure.Upgrade{Version: c.to})
+				again, err := g.Operator().Do(maintenance.Upgrade{Version: c.to})
 				require.NoError(g.T, err)
 				require.True(g.T, again.Plan.Empty())
 			})
@@ -206,7 +207,7 @@ func TestUpgradeRefuses(t *testing.T) {
 				if g.Etcd().Auth {
 					op.User, op.Site.User = "root", "root"
 				}
-				r := g.Refusal(op, procedure.Upgrade{Version: c.to, Down: c.down}, c.safeguard)
+				r := g.Refusal(op, maintenance.Upgrade{Version: c.to, Down: c.down}, c.safeguard)
 				require.Contains(g.T, r.Error(), c.found)
 				require.True(g.T, !r.ShowCommand().IsEmpty(), "a refusal says what shows it")
 			})
@@ -239,16 +240,16 @@ func TestUpgradeAfterPromotions(t *testing.T) {
 	})
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		trap(g)
-		r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "patch-level")
+		r := g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.16"}, "patch-level")
 		require.Equal(g.T, "first: upgrade 3.5.37", r.Hint.String())
-		g.Must(procedure.Upgrade{Version: "3.5.35"})
+		g.Must(maintenance.Upgrade{Version: "3.5.35"})
 		// The members that were restarted last missed the updates from those restarted
 		// earlier.
-		r = g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "stored-members")
+		r = g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.16"}, "stored-members")
 		require.Contains(g.T, r.Hint.String(), "restart")
-		g.Must(procedure.Restart{Since: time.Now()})
-		g.Must(procedure.Upgrade{Version: "3.6.16"})
-		g.Must(procedure.Upgrade{Version: "3.7.3"})
+		g.Must(maintenance.Restart{Since: time.Now()})
+		g.Must(maintenance.Upgrade{Version: "3.6.16"})
+		g.Must(maintenance.Upgrade{Version: "3.7.3"})
 		require.Equal(g.T, fake.RunningText("3.7.3", 3), g.Running())
 		require.Equal(g.T, fake.VotersText(1, 2, 3), g.Roles())
 	})
@@ -275,10 +276,10 @@ func TestUpgradeReadsBackendsBesideItsState(t *testing.T) {
 		}
 		op := g.Operator()
 		op.Site.Free = func(string) int64 { return guard.WALPreallocation }
-		r := g.Refusal(op, procedure.Upgrade{Version: "3.6.16"}, "stored-members")
+		r := g.Refusal(op, maintenance.Upgrade{Version: "3.6.16"}, "stored-members")
 		require.Contains(g.T, r.Found, "the admin host has 122.1 MiB free in "+g.Dir)
 		require.Zero(g.T, asked)
-		_, _, err := g.Operator().Runner.Explain(context.Background(), procedure.Upgrade{Version: "3.6.16"})
+		_, _, err := g.Operator().Runner.Explain(context.Background(), maintenance.Upgrade{Version: "3.6.16"})
 		require.NoError(g.T, err)
 		require.Equal(g.T, 3, asked)
 		require.Empty(g.T, left)
@@ -298,17 +299,17 @@ func TestUpgradeTriesBeforeItStops(t *testing.T) {
 			return ""
 		}
 		op := g.Operator()
-		res, err := op.Do(procedure.Upgrade{Version: "3.7.3"})
+		res, err := op.Do(maintenance.Upgrade{Version: "3.7.3"})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "takes-configuration", r.Safeguard)
 		require.Contains(g.T, r.Found, `"flag provided but not defined: -what"`)
 		require.True(g.T, r.Changed)
 		require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
-		require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp.String())
+		require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: maintenance.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp.String())
 		require.NotContains(g.T, strings.Join(g.World.Sent, "\n"), "restart")
 
-		g.Must(procedure.Upgrade{Version: "3.6.16", Down: true})
+		g.Must(maintenance.Upgrade{Version: "3.6.16", Down: true})
 		require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
 		for _, h := range fake.Hosts[:3] {
 			require.Equal(g.T, "3.6.16", g.World.Machines[h].Version, "it would be another one after the next start")
@@ -331,18 +332,18 @@ func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
 				g.World.Starts = func(m *fake.Machine) bool { return m.Name != h || m.Version != "3.7.3" }
 				began := time.Now()
 				op := g.Operator()
-				res, err := op.Do(procedure.Upgrade{Version: "3.7.3"})
+				res, err := op.Do(maintenance.Upgrade{Version: "3.7.3"})
 				var refusal *plan.Refusal
 				require.ErrorAs(g.T, err, &refusal, op.Transcript())
 				require.Contains(g.T, refusal.Found, "etcd.service on "+h+" is in a crash loop")
 				require.Contains(g.T, refusal.Show.String(), "journalctl -u etcd")
 				require.Less(g.T, time.Since(began), 2*time.Minute)
-				require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp.String())
+				require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: maintenance.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp.String())
 				require.ErrorContains(g.T, err, "rolled back on "+h+" (the binary of etcd 3.6.16), and the member serves")
 				require.Contains(g.T, g.Running(), h+" 3.6.16")
 				require.Contains(g.T, g.Running(), fake.Hosts[0]+" 3.6.16")
 
-				g.Must(procedure.Upgrade{Version: "3.6.16", Down: true})
+				g.Must(maintenance.Upgrade{Version: "3.6.16", Down: true})
 				require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
 			})
 		})
@@ -362,7 +363,7 @@ func TestUpgradeOfAnEditedUnit(t *testing.T) {
 		m.Reload()
 		unit.Content = was
 		g.World.Starts = func(m *fake.Machine) bool { return m.Version != "3.6.16" || !strings.Contains(m.Known, "--enable-v2") }
-		g.Must(procedure.Upgrade{Version: "3.6.16"})
+		g.Must(maintenance.Upgrade{Version: "3.6.16"})
 		require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
 	})
 }
@@ -373,7 +374,7 @@ func TestUpgradeRefusesAClientOfTheV2API(t *testing.T) {
 		g.WithClients(3)
 		g.AddSettings("enable-v2: true", fake.Hosts[:3]...)
 		g.World.Machines[fake.PgHosts[0]].Replace(config.PatroniPath, "etcd3:", "etcd:")
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "clients-accepted").Hint.String(), "keep enable-v2")
+		require.Contains(g.T, g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.16"}, "clients-accepted").Hint.String(), "keep enable-v2")
 	})
 }
 
@@ -395,7 +396,7 @@ func TestUpgradeOfAUnitWithAShell(t *testing.T) {
 			}
 			return ""
 		}
-		g.Must(procedure.Upgrade{Version: "3.7.3"})
+		g.Must(maintenance.Upgrade{Version: "3.7.3"})
 		require.Equal(g.T, fake.RunningText("3.7.3", 3), g.Running())
 	})
 }
@@ -410,7 +411,7 @@ func TestUpgradeOfAUnitThatThePackageBrings(t *testing.T) {
 			g.World.Machines[h].Reloaded = map[string]host.Unit{config.UnitName: {Args: []string{"/usr/bin/etcd"}}}
 		}
 		op := g.Operator()
-		_, err := op.Do(procedure.Upgrade{Version: "3.7.3"})
+		_, err := op.Do(maintenance.Upgrade{Version: "3.7.3"})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "unit-configuration", r.Safeguard)
@@ -419,7 +420,7 @@ func TestUpgradeOfAUnitThatThePackageBrings(t *testing.T) {
 		for _, h := range fake.Hosts[:3] {
 			g.World.Machines[h].Reloaded = map[string]host.Unit{config.UnitName: {Args: []string{"/usr/bin/etcd", "--config-file", config.ConfPath}}}
 		}
-		g.Must(procedure.Upgrade{Version: "3.7.3"})
+		g.Must(maintenance.Upgrade{Version: "3.7.3"})
 		require.Equal(g.T, fake.RunningText("3.7.3", 3), g.Running())
 	})
 }
@@ -435,7 +436,7 @@ func TestUpgradeBegunByHand(t *testing.T) {
 		require.NoError(g.T, m.Systemctl(host.Systemctl{Verb: host.Restart, Unit: config.UnitName}))
 		g.Settle()
 		op := g.Operator()
-		_, err := op.Do(procedure.Upgrade{Version: "3.7.3"})
+		_, err := op.Do(maintenance.Upgrade{Version: "3.7.3"})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, fake.RunningText("3.7.3", 3), g.Running())
 		went, restarted := strings.Index(op.Transcript(), "enable the downgrade to 3.5"), strings.Index(op.Transcript(), "restart etcd")
@@ -449,15 +450,15 @@ func TestDowngrade(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Runs("3.7.3")
 		g.UpWith()
-		g.KillAt(procedure.Upgrade{Version: "3.6.16", Down: true}, "restart etcd")
+		g.KillAt(maintenance.Upgrade{Version: "3.6.16", Down: true}, "restart etcd")
 		require.Equal(g.T, "3.6", g.Etcd().Down)
 		require.Equal(g.T, "3.7.3", g.Etcd().Procs[memberOn(g, fake.Hosts[0]).ID].Version)
 		up := g.Clone(fake.TempDir(g.T) + "/up")
-		g.Must(procedure.Upgrade{Version: "3.6.16", Down: true})
+		g.Must(maintenance.Upgrade{Version: "3.6.16", Down: true})
 		require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
 		require.Empty(g.T, g.Etcd().Down, "etcd itself ends it")
 
-		res := up.Must(procedure.Upgrade{Version: "3.7.3"})
+		res := up.Must(maintenance.Upgrade{Version: "3.7.3"})
 		require.Contains(g.T, strings.Join(res.Plan.WarningTexts(), "\n"), "a downgrade is in progress and will be cancelled")
 		require.Equal(g.T, fake.RunningText("3.7.3", 3), up.Running())
 		require.Empty(g.T, up.Etcd().Down)
@@ -473,15 +474,15 @@ func TestUpgradeThatCostsTheQuorum(t *testing.T) {
 			g.Runs("3.6.16")
 			g.UpWith()
 			g.World.Starts = func(m *fake.Machine) bool { return m.Version != "3.7.3" }
-			g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns")
+			g.Refused(g.Operator(), maintenance.Upgrade{Version: "3.7.3"}, "member-returns")
 			require.Equal(g.T, fake.RunningText("3.6.16", n), g.Running())
 
 			g.Lead(fake.Hosts[0])
 			g.Settle()
-			g.KillAt(procedure.Upgrade{Version: "3.7.3"}, "copy program /usr/bin/etcd-3.6.16 to /usr/bin/etcd on "+fake.Hosts[n-1])
-			r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16", Down: true}, "quorum")
+			g.KillAt(maintenance.Upgrade{Version: "3.7.3"}, "copy program /usr/bin/etcd-3.6.16 to /usr/bin/etcd on "+fake.Hosts[n-1])
+			r := g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.16", Down: true}, "quorum")
 			require.Regexp(g.T, `install -m 0755 /usr/bin/etcd-3\.6\.16 /usr/bin/etcd && systemctl restart etcd`, r.Hint.String())
-			g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns")
+			g.Refused(g.Operator(), maintenance.Upgrade{Version: "3.7.3"}, "member-returns")
 			require.Equal(g.T, fake.RunningText("3.6.16", n), g.Running())
 		})
 	}
@@ -494,21 +495,21 @@ func TestRemoveDuringAnUpgrade(t *testing.T) {
 		g.Runs("3.6.16")
 		g.UpWith()
 		g.Lead(fake.Hosts[0])
-		g.KillAtNth(procedure.Upgrade{Version: "3.7.3"}, "restart etcd", 2)
+		g.KillAtNth(maintenance.Upgrade{Version: "3.7.3"}, "restart etcd", 2)
 		g.World.Machines[fake.Hosts[2]].PowerOff()
 		time.Sleep(2 * time.Second)
 		op := g.Operator()
 		op.Runner.Waive = []string{"references-reachable"}
-		_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 		require.NoError(g.T, err, op.Transcript())
-		g.Must(procedure.Upgrade{Version: "3.7.3"})
+		g.Must(maintenance.Upgrade{Version: "3.7.3"})
 		require.Equal(g.T, fake.RunningText("3.7.3", 2), g.Running())
 	})
 }
 
 func TestUpgradeNamesAWrongVersionBeforeASilentCluster(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		g.Refusal(g.Operator(), procedure.Upgrade{Version: "banana"}, "valid-version")
-		g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "quorum")
+		g.Refusal(g.Operator(), maintenance.Upgrade{Version: "banana"}, "valid-version")
+		g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.7.3"}, "quorum")
 	})
 }

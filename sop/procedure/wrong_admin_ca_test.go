@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 // The cluster is healthy, and the admin host has another site's CA.
@@ -43,11 +43,11 @@ func TestNoMemberIsRestartedForAFaultOfTheAdminHost(t *testing.T) {
 
 				_, status := g.Status(g.Operator())
 				require.NotContains(g.T, status, "repairMember")
-				g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[:3], Since: time.Now()}, safeguard.VotersAnswer)
+				g.Refusal(g.Operator(), membership.RepairMember{Hosts: fake.Hosts[:3], Since: time.Now()}, safeguard.VotersAnswer)
 
 				op := g.Operator()
 				op.Site.Dial = func(context.Context, string) (observe.Etcd, error) { return nil, syscall.EPIPE }
-				g.Refusal(op, procedure.RepairMember{Hosts: fake.Hosts[:3], Since: time.Now()}, safeguard.VotersAnswer)
+				g.Refusal(op, membership.RepairMember{Hosts: fake.Hosts[:3], Since: time.Now()}, safeguard.VotersAnswer)
 			})
 		})
 	}
@@ -58,7 +58,7 @@ func TestAHostWithOtherDataIsRefusedBeforeAnyChange(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		stranger := fake.Hosts[3]
-		g.KillAt(procedure.AddMember{Host: stranger}, "promote to voter")
+		g.KillAt(membership.AddMember{Host: stranger}, "promote to voter")
 		beginAnother(g, stranger)
 		g.Must(removal(g, stranger))
 		g.StopEtcd(stranger)

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -33,7 +33,7 @@ func passwordChange(v view.View) Change {
 
 // changedUsers leaves out root if only the environment or the hosts have its password.
 func changedUsers(v view.View) []string {
-	return slices.DeleteFunc(procedure.ChangedPasswords(v), func(user string) bool {
+	return slices.DeleteFunc(auth.ChangedPasswords(v), func(user string) bool {
 		return user == view.RootName && v.Wanted.RootPassword == ""
 	})
 }
@@ -63,5 +63,5 @@ func passwordsAreKnown() plan.Safeguard {
 // rootKeepsSecret refuses a password that everybody knows.
 func rootKeepsSecret() plan.Safeguard {
 	waiving := advice.Run(advice.TargetEnableAuth).WithWaivers("TEXT", safeguard.RootPassword)
-	return procedure.RootKeepsSecret(advice.Say("To make that change: %s", waiving))
+	return auth.RootKeepsSecret(advice.Say("To make that change: %s", waiving))
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 const (
@@ -43,7 +44,7 @@ func TestCommandsAndTheirOrder(t *testing.T) {
 	row("two hosts join", "one command updates the clients once",
 		func(s *site) { s.wants(members(1, 2, 3, 4, 5)) }, migrate(a, b, c, d, e))
 	row("a fourth host leaves", "the three others still tolerate a failure", func(s *site) {
-		s.Must(procedure.AddMember{Host: d})
+		s.Must(membership.AddMember{Host: d})
 		s.wants(members(1, 2, 3))
 	}, migrate(a, b, c))
 	row("a host is replaced, and a setting changes", "the member that leaves need not restart",
@@ -62,7 +63,7 @@ func TestCommandsAndTheirOrder(t *testing.T) {
 		func(s *site) { s.wants(members(1, 2, 3), "etcd_data: /srv/etcd", slower) }, rollOut)
 	row("a setting was written, and no member has loaded it", "the process counts, and not only its file", func(s *site) {
 		s.wants(members(1, 2, 3), slower)
-		s.Must(procedure.ReloadConfig{Settings: true})
+		s.Must(rollout.ReloadConfig{Settings: true})
 	}, rollOut)
 	row("the inventory gets root's password, and a newer version", "etcd 3.4 cannot be upgraded with authentication",
 		func(s *site) { s.wants(members(1, 2, 3), rootLogin, newMinor) }, "upgrade 3.7.3", "enableAuth")
@@ -93,7 +94,7 @@ func (s *site) listsStranger(host string) {
 func TestDifferencesInWords(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, "one for each, with the hosts unless all have it", func(s *site) {
-		s.Must(procedure.AddMember{Host: d + "," + e})
+		s.Must(membership.AddMember{Host: d + "," + e})
 		s.wants(members(1, 2, 3), newMinor, "etcd_extra_config: {log-level: warn}")
 		s.edit("etcd_seq: 2", "etcd_seq: 2, "+slower)
 		require.Equal(s.T, []string{

@@ -5,14 +5,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // endpointChange has what reloadConfig would do for the clients. A member's own list is no difference, unless a run
 // still owes its update: etcd reads it only at its first start, and installers leave it as it was then.
 func endpointChange(v view.View) Change {
-	pl, err := procedure.ReloadConfig{}.Plan(v)
+	pl, err := rollout.ReloadConfig{}.Plan(v)
 	if err != nil { // there is a cluster, and no option that could be wrong
 		return Change{}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -22,7 +22,7 @@ import (
 func Protections() []plan.Safeguard {
 	return []plan.Safeguard{
 		step.InventorySettingsValid(), schemeStays(), noDowngrade(), protectiveSettingsStay(), quotaFits(),
-		passwordsAreKnown(), rootKeepsSecret(), procedure.RootPasswordApplies(),
+		passwordsAreKnown(), rootKeepsSecret(), auth.RootPasswordApplies(),
 	}
 }
 

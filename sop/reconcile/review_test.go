@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -44,7 +45,7 @@ func TestSiteChangesAfterTheReview(t *testing.T) {
 		reviewed := s.Read()
 		s.wants(members(1, 2, 3))
 		before := s.Etcd().ID
-		s.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		s.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		s.Must(s.Create())
 		require.NotEqual(s.T, before, s.Etcd().ID)
 		s.Write(reviewed)
@@ -88,7 +89,7 @@ func TestSiteChangesAfterTheReview(t *testing.T) {
 func (s *site) addFifthHost() {
 	s.wants(members(1, 2, 3, 5))
 	s.World.Machines[e].Version = s.World.Machines[a].Version
-	s.Must(procedure.AddMember{Host: e})
+	s.Must(membership.AddMember{Host: e})
 }
 
 // killAt kills a reviewed run at a kill point, and reports whether it has that many.
@@ -184,7 +185,7 @@ func TestSiteChangesAfterAKill(t *testing.T) {
 
 func TestAnotherRunHasAMemberDown(t *testing.T) {
 	onSite(t, "apply names that run", func(s *site) {
-		kill, _ := s.Hold(s.Other(), procedure.AddMember{Host: d})
+		kill, _ := s.Hold(s.Other(), membership.AddMember{Host: d})
 		defer kill()
 		s.powerOff(a)
 		s.wants(members(1, 2, 3), slower)

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -53,7 +53,7 @@ func layoutChanges(v view.View) []view.PendingChange {
 
 func changesPorts(v view.View) bool {
 	isPort := func(c view.PendingChange) bool { return c.Variable == varname.Port || c.Variable == varname.PeerPort }
-	return slices.ContainsFunc(layoutChanges(v), isPort) || len(procedure.UnfinishedRollouts(v)) > 0
+	return slices.ContainsFunc(layoutChanges(v), isPort) || len(rollout.UnfinishedRollouts(v)) > 0
 }
 
 func settingsChange(v view.View) Change {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 )
 
 // Every refusal here is that of a runner without .etcdrill.
@@ -21,7 +21,7 @@ func TestOldInventory(t *testing.T) {
 	})
 	onSite(t, "from before a replacement, and the old host is blank", func(s *site) {
 		s.Must(fake.Replace(3, 4))
-		s.Must(procedure.PurgeHost{Host: c})
+		s.Must(lifecycle.PurgeHost{Host: c})
 		s.wants(members(1, 2, 3))
 		s.mustRefuse("inventory-agrees", "etcd_seq 3 would replace the later member etcd-4")
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/reconcile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -87,7 +87,7 @@ func (a *application) Outline(rechecked plan.Plan, v view.View) plan.Plan {
 		if a.list.steps[i].isFinished() {
 			stage.Steps[0].Until = plan.All()
 		} else if a.review.Changes[i].Kind == reconcile.Passwords { // its own refusal would come after other changes
-			plan.AgreeToPasswords(&pl, procedure.ChangedPasswords(v))
+			plan.AgreeToPasswords(&pl, auth.ChangedPasswords(v))
 		}
 		f := a.planned[a.review.Changes[i].Kind]
 		stage.Steps[0].Activates.Values = []string{a.review.Inventory, reconcile.PlanDigest(f.plan, f.view)}

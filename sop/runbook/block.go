@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -30,7 +30,7 @@ func (p *part) stopsMember(v view.View) bool {
 
 func (p *part) planBlock(v view.View) (plan.Plan, error) {
 	name := p.steps[0].host
-	start := procedure.StartMemberStep(v, name)
+	start := maintenance.StartMemberStep(v, name)
 	remaining := p.remaining(v)
 	if len(remaining) == 0 && start.Until(v) == nil {
 		return plan.Plan{}, nil
@@ -39,7 +39,7 @@ func (p *part) planBlock(v view.View) (plan.Plan, error) {
 	var stages []plan.Stage
 	if len(remaining) > 0 {
 		var err error
-		if pl, err = (procedure.StopMember{Hosts: []string{name}}).Plan(v); err != nil {
+		if pl, err = (maintenance.StopMember{Hosts: []string{name}}).Plan(v); err != nil {
 			return pl, err
 		}
 	}

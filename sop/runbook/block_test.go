@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
@@ -83,7 +83,7 @@ func TestBlockBeginsAgainIfItsMemberHasRun(t *testing.T) {
 		}, whole[1:]},
 		"somebody has started it after a kill": {func(s *site) {
 			s.killAt(call{list: copyAndSwitch}, "switch", "began")
-			s.Must(procedure.StartMember{Hosts: []string{b}})
+			s.Must(maintenance.StartMember{Hosts: []string{b}})
 		}, whole},
 		"a step fails hours after a kill": {func(s *site) {
 			s.killAt(call{list: copyAndSwitch}, "switch", "began")

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/target/builder"
@@ -338,7 +338,7 @@ func (e *execution) awaitCommands(ctx context.Context, name string) error {
 func (e *execution) startMember(ctx context.Context, name string, v view.View) error {
 	err := e.awaitCommands(ctx, name)
 	if err == nil {
-		err = e.parts.CleanUp(ctx, procedure.StartMember{Hosts: []string{name}})
+		err = e.parts.CleanUp(ctx, maintenance.StartMember{Hosts: []string{name}})
 	}
 	if err != nil {
 		return fmt.Errorf("etcd on %s is still stopped; to start it, run%s: %w",

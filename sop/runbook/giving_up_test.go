@@ -18,7 +18,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -167,10 +169,10 @@ func TestAdviceWorksAfterTheSiteHasChanged(t *testing.T) {
 		change func(s *site)
 		offers []string
 	}{
-		"the member is removed": {func(s *site) { s.Must(procedure.RemoveMember{Host: b, Stamp: fake.StampNow()}) }, []string{"abandon"}},
+		"the member is removed": {func(s *site) { s.Must(membership.RemoveMember{Host: b, Stamp: fake.StampNow()}) }, []string{"abandon"}},
 		"the cluster is rebuilt": {func(s *site) {
-			s.Must(procedure.StartMember{Hosts: []string{b}})
-			s.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+			s.Must(maintenance.StartMember{Hosts: []string{b}})
+			s.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 			s.Must(s.Create())
 		}, []string{"abandon"}},
 		"a day has passed": {func(*site) { time.Sleep(25 * time.Hour) }, []string{"continue", "abandon"}},
@@ -192,7 +194,7 @@ func TestAdviceWorksAfterTheSiteHasChanged(t *testing.T) {
 	}
 	onSite(t, func(s *site) {
 		s.killInBlock()
-		s.Must(procedure.RemoveMember{Host: b, Stamp: fake.StampNow()})
+		s.Must(membership.RemoveMember{Host: b, Stamp: fake.StampNow()})
 		for _, resume := range []string{"", "start-over"} {
 			s.mustRefuse(s.silenced("x", resume), safeguard.RunbookRecord, "the site has changed")
 			require.Equal(t, []string{"abandon"}, offeredBy(s.run(s.silenced("x", resume)).text))
@@ -234,8 +236,8 @@ func TestFullDiskOnTheAdminHostLeavesNoMemberStopped(t *testing.T) {
 func TestProceduresWaitForTheCommandOfAKilledRun(t *testing.T) {
 	testenv.Slow(t)
 	for after, p := range map[string]plan.Procedure{
-		"systemctl start": procedure.StartMember{Hosts: []string{b}},
-		"set aside":       procedure.RemoveMember{Host: b, Stamp: "20270101T000000Z"},
+		"systemctl start": maintenance.StartMember{Hosts: []string{b}},
+		"set aside":       membership.RemoveMember{Host: b, Stamp: "20270101T000000Z"},
 	} {
 		onSite(t, func(s *site) {
 			other := s.otherAdmin()
@@ -256,7 +258,7 @@ func TestStartWaitsForTheCommandOnAHostThatMissesAQuestion(t *testing.T) {
 		s.PutFile(b, host.CommandLog, "")
 		s.World.Machines[b].FailsGlob = host.CommandLog
 		s.World.Sent = nil
-		s.MustAs(other(), procedure.StartMember{Hosts: []string{b}})
+		s.MustAs(other(), maintenance.StartMember{Hosts: []string{b}})
 		require.Regexp(t, "(?s)wait until no command runs on "+b+".*systemctl start", strings.Join(s.World.Sent, "\n"))
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -98,7 +98,7 @@ func TestRecordOfAnotherClusterIsRefused(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, func(s *site) {
 		s.killAt(call{list: s.twoFunctions}, "second", "began")
-		s.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		s.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		s.Must(s.Create())
 		s.mustRefuse(call{list: s.twoFunctions}, safeguard.RunbookRecord, "was on cluster")
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/runbook"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/target"
@@ -142,7 +142,7 @@ func TestLoginOfARunningPatroniIsNotDeleted(t *testing.T) {
 		pl, v := s.dryRun(deleteUser)
 		require.Empty(t, pl.Objections(v), "without authentication, no client needs its user")
 
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
 		deleteUser.admin = g.AsRoot()
 		s.mustRefuse(deleteUser, safeguard.LoginInUse, "logs in as patroni")
 		deleteRole := call{list: func(r *runbook.Runbook) { r.DeleteRole("patroni") }, admin: g.AsRoot()}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -18,7 +18,7 @@ type Inputs struct {
 	Began   time.Time
 	Soak    time.Duration // the pause between two members, unless the call sets one
 	Random  io.Reader     // for cluster tokens
-	Observe procedure.Observer
+	Observe membership.Observer
 	History journal.History // the earlier runs, of which one may have to be resumed
 	Notices io.Writer       // is told that a run is resumed
 }

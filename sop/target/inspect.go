@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 )
 
 func inspectTargets() []Target {
@@ -22,7 +22,7 @@ func inspectTargets() []Target {
 		},
 		See: "reference/clients.md",
 		Build: func(context.Context, Builder) (plan.Procedure, error) {
-			return procedure.InstallClientEnv{}, nil
+			return auth.InstallClientEnv{}, nil
 		},
 	}, {
 		Name: "alarm:list", Summary: "lists alarms, their causes, and what to do",

@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 )
 
 func lifecycleTargets() []Target {
@@ -35,7 +35,7 @@ func lifecycleTargets() []Target {
 		},
 		See: "tasks/create.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.DestroyCluster{
+			return lifecycle.DestroyCluster{
 				Clean:     b.Override("clean"),
 				Safeguard: b.Override("safeguard"),
 				Stamp:     b.stamp(),
@@ -50,7 +50,7 @@ func lifecycleTargets() []Target {
 		Examples: []string{"etcdrill purgeCluster -plan", "etcdrill purgeCluster"},
 		See:      "tasks/create.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.PurgeCluster{Since: b.Began}, nil
+			return lifecycle.PurgeCluster{Since: b.Began}, nil
 		},
 	}, {
 		Name: "purgeHost", Summary: "deletes what etcd left on a host that is in no cluster",
@@ -60,7 +60,7 @@ func lifecycleTargets() []Target {
 		Examples: []string{"etcdrill purgeHost 10.10.10.12"},
 		See:      "tasks/create.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.PurgeHost{Host: b.arg(0)}, nil
+			return lifecycle.PurgeHost{Host: b.arg(0)}, nil
 		},
 	}}
 }
@@ -71,7 +71,7 @@ func buildCreateCluster(_ context.Context, b Builder) (plan.Procedure, error) {
 		return nil, err
 	}
 	auth := b.Override("auth")
-	p := procedure.CreateCluster{
+	p := lifecycle.CreateCluster{
 		Clean:     b.Override("clean"),
 		Safeguard: b.Override("safeguard"),
 		Auth:      auth != nil && *auth,
@@ -80,7 +80,7 @@ func buildCreateCluster(_ context.Context, b Builder) (plan.Procedure, error) {
 		Token:     token,
 		Stamp:     b.stamp(),
 	}
-	p, isResumed := procedure.ResumeCreate(p, b.History, b.Began)
+	p, isResumed := lifecycle.ResumeCreate(p, b.History, b.Began)
 	if isResumed {
 		fmt.Fprintln(b.Notices, "resuming an interrupted run: a cluster that it created is not replaced again")
 	}

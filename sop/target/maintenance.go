@@ -8,7 +8,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -51,7 +54,7 @@ func maintenanceTargets() []Target {
 		See: "tasks/upgrade.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
 			version := strings.TrimPrefix(b.arg(0), "v")
-			return procedure.Upgrade{Version: version, Down: b.Bool("downgrade"), Soak: b.soak()}, nil
+			return maintenance.Upgrade{Version: version, Down: b.Bool("downgrade"), Soak: b.soak()}, nil
 		},
 	}, {
 		Name: "moveLeader", Summary: "transfers the leadership",
@@ -92,14 +95,14 @@ func maintenanceTargets() []Target {
 		Examples: []string{"etcdrill alarm:disarm"},
 		See:      "tasks/free-space.md",
 		Build: func(context.Context, Builder) (plan.Procedure, error) {
-			return procedure.DisarmAlarm{}, nil
+			return maintenance.DisarmAlarm{}, nil
 		},
 	}, {
 		Name: "rotateCerts", Summary: "renews the members' certificates without a restart; with -ca it replaces the CA",
 		About: "Members keep their keys, and no connection is closed. They are renewed one at a time, or all at once " +
 			"if expired certificates lock members out. The certificates of clients are listed, but not renewed.",
 		Flags: append(procedureFlags(
-			choice("ca", procedure.CAPhases()...).about("phase of replacing the CA: trust, then sign, then retire; "+
+			choice("ca", rotation.CAPhases()...).about("phase of replacing the CA: trust, then sign, then retire; "+
 				"abandon rolls back before sign; renew extends a CA that has expired"),
 			beside(boolean("clients"), "ca").about("with -ca=sign: also reissue client certificates that are "+
 				"valid for servers too, such as PostgreSQL's"),
@@ -119,13 +122,13 @@ func maintenanceTargets() []Target {
 		Examples: []string{"etcdrill enableAuth -plan", "etcdrill enableAuth"},
 		See:      "tasks/authentication.md",
 		Build: func(context.Context, Builder) (plan.Procedure, error) {
-			return procedure.EnableAuth{}, nil
+			return auth.EnableAuth{}, nil
 		},
 	}}
 }
 
 func buildReloadConfig(_ context.Context, b Builder) (plan.Procedure, error) {
-	p := procedure.ReloadConfig{
+	p := rollout.ReloadConfig{
 		Only:     b.List("only"),
 		Settings: b.Bool("settings"),
 		Restart:  b.Bool("restart"),
@@ -137,7 +140,7 @@ func buildReloadConfig(_ context.Context, b Builder) (plan.Procedure, error) {
 }
 
 func buildRestart(_ context.Context, b Builder) (plan.Procedure, error) {
-	p := procedure.Restart{Soak: b.soak()}
+	p := maintenance.Restart{Soak: b.soak()}
 	p.Since = b.since(p)
 	return p, nil
 }
@@ -146,9 +149,9 @@ func buildRestart(_ context.Context, b Builder) (plan.Procedure, error) {
 // the one that led when an interrupted run began.
 func buildMoveLeader(ctx context.Context, b Builder) (plan.Procedure, error) {
 	if b.Has("to") {
-		return procedure.MoveLeadership{To: b.Text("to")}, nil
+		return maintenance.MoveLeadership{To: b.Text("to")}, nil
 	}
-	if p, wasInterrupted := procedure.InterruptedMove(b.History, b.Began); wasInterrupted {
+	if p, wasInterrupted := maintenance.InterruptedMove(b.History, b.Began); wasInterrupted {
 		fmt.Fprintf(b.Notices, "resuming an interrupted run: %s\n", p)
 		return p, nil
 	}
@@ -157,11 +160,11 @@ func buildMoveLeader(ctx context.Context, b Builder) (plan.Procedure, error) {
 		return nil, err
 	}
 	leader, _ := v.Leader()
-	return procedure.MoveLeadership{From: v.HostOf(leader)}, nil
+	return maintenance.MoveLeadership{From: v.HostOf(leader)}, nil
 }
 
 func buildDefrag(_ context.Context, b Builder) (_ plan.Procedure, err error) {
-	p := procedure.Defragment{Least: procedure.LeastWin, Soak: b.soak()}
+	p := maintenance.Defragment{Least: maintenance.LeastWin, Soak: b.soak()}
 	if b.Has("least") {
 		p.Least, err = textfmt.ParseBytes(b.Text("least"))
 	}
@@ -177,11 +180,11 @@ func checkCompact(given Flags) error {
 
 func buildCompact(ctx context.Context, b Builder) (plan.Procedure, error) {
 	if b.Has("revision") {
-		return procedure.Compact{Revision: int64(b.Int("revision"))}, nil
+		return maintenance.Compact{Revision: int64(b.Int("revision"))}, nil
 	}
 	keep := int64(b.Int("keep"))
 	v, err := b.observeMembers(ctx)
-	return procedure.Compact{Revision: v.Revision() - keep, Keep: keep}, err
+	return maintenance.Compact{Revision: v.Revision() - keep, Keep: keep}, err
 }
 
 func checkRotateCerts(given Flags) error {
@@ -193,14 +196,14 @@ func checkRotateCerts(given Flags) error {
 
 func buildRotateCerts(_ context.Context, b Builder) (plan.Procedure, error) {
 	if b.Has("ca") {
-		return procedure.RotateAuthority{
+		return rotation.RotateAuthority{
 			Phase:   view.CAPhase(b.Text("ca")),
 			Clients: b.Bool("clients"),
 			Soak:    b.soak(),
 			Stamp:   b.stamp(),
 		}, nil
 	}
-	p := procedure.RotateCerts{Soak: b.soak()}
+	p := rotation.RotateCerts{Soak: b.soak()}
 	p.Since = b.since(p)
 	return p, nil
 }

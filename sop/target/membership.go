@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func membershipTargets() []Target {
@@ -22,7 +22,7 @@ func membershipTargets() []Target {
 		See:    "tasks/members.md",
 		Access: addsHosts,
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.AddMember{Host: b.arg(0)}, nil
+			return membership.AddMember{Host: b.arg(0)}, nil
 		},
 	}, {
 		Name: "removeMember", Summary: "removes one member, or rolls back an interrupted addMember",
@@ -39,7 +39,7 @@ func membershipTargets() []Target {
 		See:              "tasks/members.md",
 		ReadsAllJournals: true,
 		Build: func(ctx context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.Removal(ctx, b.Observe, b.History, b.arg(0), b.stamp())
+			return membership.Removal(ctx, b.Observe, b.History, b.arg(0), b.stamp())
 		},
 	}, {
 		Name: "replaceMember", Summary: "replaces a running, dead or corrupt member with a new host",
@@ -55,7 +55,7 @@ func membershipTargets() []Target {
 		See:    "tasks/members.md",
 		Access: addsHosts,
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.ReplaceMember{Old: b.arg(0), New: b.arg(1), Stamp: b.stamp()}, nil
+			return membership.ReplaceMember{Old: b.arg(0), New: b.arg(1), Stamp: b.stamp()}, nil
 		},
 	}, {
 		Name: "migrate", Summary: "moves the cluster to other hosts and updates its clients",
@@ -72,7 +72,7 @@ func membershipTargets() []Target {
 		See:    "tasks/members.md",
 		Access: addsHosts,
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.Migrate{Hosts: b.hosts(), Stamp: b.stamp(), Patient: b.Text("stale") != "refuse"}, nil
+			return membership.Migrate{Hosts: b.hosts(), Stamp: b.stamp(), Patient: b.Text("stale") != "refuse"}, nil
 		},
 	}}
 }

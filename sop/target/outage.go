@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 )
 
 func outageTargets() []Target {
@@ -18,7 +18,7 @@ func outageTargets() []Target {
 		},
 		See: "tasks/restart.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.StopCluster{Since: b.since(procedure.StopCluster{})}, nil
+			return lifecycle.StopCluster{Since: b.since(lifecycle.StopCluster{})}, nil
 		},
 	}, {
 		Name: "pausePatroni", Summary: "keeps a PostgreSQL cluster from promoting a replica during a repair by hand",
@@ -30,7 +30,7 @@ func outageTargets() []Target {
 		Examples: []string{"etcdrill pausePatroni pg-test"},
 		See:      "operating/dba.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.PausePatroni{Scope: b.arg(0)}, nil
+			return lifecycle.PausePatroni{Scope: b.arg(0)}, nil
 		},
 	}, {
 		Name: "startCluster", Summary: "starts the members and each primary, and resumes Patroni",
@@ -39,6 +39,6 @@ func outageTargets() []Target {
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill startCluster -plan -sudo", "etcdrill startCluster"},
 		See:      "tasks/restart.md",
-		Build:    func(context.Context, Builder) (plan.Procedure, error) { return procedure.StartCluster{}, nil },
+		Build:    func(context.Context, Builder) (plan.Procedure, error) { return lifecycle.StartCluster{}, nil },
 	}}
 }

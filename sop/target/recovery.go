@@ -6,7 +6,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func recoveryTargets() []Target {
@@ -55,7 +57,7 @@ func recoveryTargets() []Target {
 		Examples: []string{"etcdrill startMember 10.10.10.11,10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.StartMember{Hosts: b.hosts()}, nil
+			return maintenance.StartMember{Hosts: b.hosts()}, nil
 		},
 	}, {
 		Name: "stopMember", Summary: "stops members, unless the cluster would lose its quorum",
@@ -64,7 +66,7 @@ func recoveryTargets() []Target {
 		Examples: []string{"etcdrill stopMember 10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.StopMember{Hosts: b.hosts()}, nil
+			return maintenance.StopMember{Hosts: b.hosts()}, nil
 		},
 	}, {
 		Name:    "repairMember",
@@ -85,7 +87,7 @@ func recoveryTargets() []Target {
 		Examples: []string{"etcdrill forgetHost 10.10.10.11,10.10.10.12"},
 		See:      "operating/troubleshooting.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
-			return procedure.ForgetHost{Hosts: b.hosts()}, nil
+			return membership.ForgetHost{Hosts: b.hosts()}, nil
 		},
 	}}
 }
@@ -105,7 +107,7 @@ func checkSnapshotFlags(given Flags) error {
 }
 
 func buildSnapshot(_ context.Context, b Builder) (plan.Procedure, error) {
-	p := procedure.Snapshot{File: b.arg(0), Survivors: b.Bool("survivors"), From: b.Text("from"), Keep: b.Int("keep"), Prove: b.Bool("prove")}
+	p := backup.Snapshot{File: b.arg(0), Survivors: b.Bool("survivors"), From: b.Text("from"), Keep: b.Int("keep"), Prove: b.Bool("prove")}
 	p.Since = b.since(p) // an interrupted run may have completed the file
 	return p, nil
 }
@@ -115,7 +117,7 @@ func buildRestore(_ context.Context, b Builder) (plan.Procedure, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := procedure.Restore{File: b.arg(0), Again: b.Bool("again"), Token: token, Stamp: b.stamp()}
+	p := backup.Restore{File: b.arg(0), Again: b.Bool("again"), Token: token, Stamp: b.stamp()}
 	p.Auth = b.Override("auth")
 	p.SnapshotUsers = b.Bool("snapshotUsers")
 	p.Since = b.since(p)
@@ -123,7 +125,7 @@ func buildRestore(_ context.Context, b Builder) (plan.Procedure, error) {
 }
 
 func buildRepairMember(_ context.Context, b Builder) (plan.Procedure, error) {
-	p := procedure.RepairMember{Hosts: b.hosts()}
+	p := membership.RepairMember{Hosts: b.hosts()}
 	p.Since = b.since(p)
 	return p, nil
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output/describe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -42,8 +43,8 @@ func TestHostLocalURLsStayOutOfEveryList(t *testing.T) {
 				g.WithClients(3)
 				before := g.ClientFiles()
 				advertise(g, urls)
-				g.NothingToDo(procedure.ReloadConfig{})
-				v := g.Must(procedure.AddMember{Host: fake.Hosts[3]}).View
+				g.NothingToDo(rollout.ReloadConfig{})
+				v := g.Must(membership.AddMember{Host: fake.Hosts[3]}).View
 				g.ClientsName(before, 1, 2, 3, 4)
 				g.ReferencesName(1, 2, 3, 4)
 				env, _ := describe.ClientEnv(v, view.ClientFiles{})
@@ -51,7 +52,7 @@ func TestHostLocalURLsStayOutOfEveryList(t *testing.T) {
 				for _, l := range v.Looks {
 					require.False(t, view.IsHostLocal(l.Endpoint), "%s is the admin host, not a member", l.Endpoint)
 				}
-				g.Must(procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
+				g.Must(membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
 				g.ClientsName(before, 1, 3, 4)
 			})
 		})
@@ -68,7 +69,7 @@ func TestAWildcardInAListIsRepaired(t *testing.T) {
 		var err error
 		n.Content, err = config.EditPatroni(n.Content, []string{"0.0.0.0:2379"})
 		require.NoError(t, err)
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		g.ClientsName(before, 1, 2, 3)
 	})
 }
@@ -82,6 +83,6 @@ func TestALoopbackListElsewhereIsNotOurs(t *testing.T) {
 		var err error
 		n.Content, err = config.EditPatroni(n.Content, []string{"127.0.0.1:2379"})
 		require.NoError(t, err)
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/target"
@@ -80,7 +80,7 @@ func commandLines() (lines []string) {
 func jsonOutputs() []string {
 	return slices.Concat(
 		jsonKeys("status", reflect.TypeFor[report.Report]()),
-		jsonKeys("alarms", reflect.TypeFor[procedure.AlarmReport]()),
+		jsonKeys("alarms", reflect.TypeFor[maintenance.AlarmReport]()),
 		jsonKeys("plan", reflect.TypeFor[plan.PlanRecord]()),
 		jsonKeys("journal", reflect.TypeFor[journal.Record]()),
 		jsonKeys("snapshot", reflect.TypeFor[view.Saved]()),

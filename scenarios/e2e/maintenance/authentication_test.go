@@ -20,7 +20,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -43,7 +48,7 @@ func TestAuthRefuses(t *testing.T) {
 	} {
 		labtest.Chain(t, "refused for "+who.name, func(t *testing.T) {
 			g.Known, g.Logins = nil, who.name == reader
-			for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Restart: true, Since: now}} {
+			for _, p := range []plan.Procedure{membership.AddMember{Host: h13}, labtest.Remove(h12), maintenance.Restart{Since: now}, rollout.ReloadConfig{Restart: true, Since: now}} {
 				r := g.Refused(t, p, "auth", who.Option, labtest.Waiving("spare"))
 				require.Contains(t, r.Hint.String(), "ETCDCTL_USER")
 				require.NotContains(t, r.Text(), labtest.Password)
@@ -76,7 +81,7 @@ func TestStatusNeedsRootsLogin(t *testing.T) {
 				require.NoError(t, err)
 				require.Contains(t, report.ReportOf(v).Text(), want)
 				if strings.HasPrefix(want, "Needs action") {
-					snapshot := procedure.Snapshot{File: filepath.Join(t.TempDir(), "saved.db"), Since: time.Now()}
+					snapshot := backup.Snapshot{File: filepath.Join(t.TempDir(), "saved.db"), Since: time.Now()}
 					_, err = labtest.Run(t, rg, snapshot, login)
 					refusal, isRefused := errors.AsType[*plan.Refusal](err)
 					require.True(t, isRefused, err)
@@ -98,14 +103,14 @@ func TestAuthWorks(t *testing.T) {
 	t.Parallel()
 	rig, _ := labtest.WithUsers(t, "auth-works")
 	root := labtest.AsUser(rig, "root", labtest.Password)
-	res := labtest.MustRun(t, rig, procedure.AddMember{Host: h13}, root)
+	res := labtest.MustRun(t, rig, membership.AddMember{Host: h13}, root)
 	require.Equal(t, []string{h10, h11, h12, h13}, labtest.Voters(res.View))
-	labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()}, root)
+	labtest.MustRun(t, rig, maintenance.Restart{Since: time.Now()}, root)
 	lead := labtest.Leader(t, labtest.Observe(t, rig, root))
 	res = labtest.MustRun(t, rig, labtest.Remove(lead), root)
 	require.NotContains(t, labtest.Voters(res.View), lead)
 	labtest.RequireRetired(t, rig, lead)
-	res = labtest.MustRun(t, rig, procedure.DestroyCluster{Stamp: plan.Stamp(time.Now())}, root)
+	res = labtest.MustRun(t, rig, lifecycle.DestroyCluster{Stamp: plan.Stamp(time.Now())}, root)
 	require.False(t, res.View.Exists())
 }
 
@@ -121,7 +126,7 @@ func TestRecoveriesKeepTheUsers(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rg, procedure.Snapshot{File: file, Since: time.Now()}, as("root", labtest.Password))
+	labtest.MustRun(t, rg, backup.Snapshot{File: file, Since: time.Now()}, as("root", labtest.Password))
 	const present = "changed-after-the-snapshot"
 	g.Login = [2]string{"root", labtest.Password}
 	g.Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
@@ -180,8 +185,8 @@ func TestEnableAuth(t *testing.T) {
 		o.Site.Password = password
 	}
 	g.Logins = true // etcd also writes a query for its users to the raft log
-	g.Refused(t, procedure.EnableAuth{}, "root-password")
-	labtest.MustRun(t, rg, procedure.EnableAuth{}, root)
+	g.Refused(t, auth.EnableAuth{}, "root-password")
+	labtest.MustRun(t, rg, auth.EnableAuth{}, root)
 	for _, h := range []string{h10, h11, h12} {
 		pass, err := os.ReadFile(filepath.Join(rg.Lab.Root(h), config.PassFile().Path))
 		require.NoError(t, err)
@@ -193,11 +198,11 @@ func TestEnableAuth(t *testing.T) {
 		require.NoError(t, err)
 	})
 	g.Known = nil
-	g.Refused(t, procedure.EnableAuth{}, "auth")
-	g.Unchanged(t, procedure.EnableAuth{}, root)
-	res := labtest.MustRun(t, rg, procedure.AddMember{Host: h13}, root)
+	g.Refused(t, auth.EnableAuth{}, "auth")
+	g.Unchanged(t, auth.EnableAuth{}, root)
+	res := labtest.MustRun(t, rg, membership.AddMember{Host: h13}, root)
 	require.Equal(t, []string{h10, h11, h12, h13}, labtest.Voters(res.View))
-	labtest.MustRun(t, rg, procedure.MoveLeadership{To: h13}, root)
+	labtest.MustRun(t, rg, maintenance.MoveLeadership{To: h13}, root)
 }
 
 // Authentication is enabled while etcdrill is running. Its connections were opened without

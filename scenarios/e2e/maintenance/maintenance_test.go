@@ -19,7 +19,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -36,33 +38,33 @@ func TestFullDatabase(t *testing.T) {
 
 	labtest.Chain(t, "the leadership goes where it is sent", func(t *testing.T) {
 		for _, to := range []string{h12, h10, h11} {
-			res := labtest.MustRun(t, rig, procedure.MoveLeadership{To: to})
+			res := labtest.MustRun(t, rig, maintenance.MoveLeadership{To: to})
 			require.Equal(t, to, labtest.Leader(t, res.View))
 		}
-		g.Unchanged(t, procedure.MoveLeadership{To: h11})
-		res := labtest.MustRun(t, rig, procedure.MoveLeadership{From: h11})
+		g.Unchanged(t, maintenance.MoveLeadership{To: h11})
+		res := labtest.MustRun(t, rig, maintenance.MoveLeadership{From: h11})
 		require.NotEqual(t, h11, labtest.Leader(t, res.View))
-		g.Refused(t, procedure.MoveLeadership{To: h13}, "known-host")
+		g.Refused(t, maintenance.MoveLeadership{To: h13}, "known-host")
 	})
 	labtest.Chain(t, "nothing to win, nothing to disarm", func(t *testing.T) {
 		g.Known = nil
-		g.Unchanged(t, procedure.Defragment{Least: 1 << 20})
-		g.Unchanged(t, procedure.DisarmAlarm{})
-		g.Refused(t, procedure.Compact{Revision: 1 << 40}, "past-revision")
+		g.Unchanged(t, maintenance.Defragment{Least: 1 << 20})
+		g.Unchanged(t, maintenance.DisarmAlarm{})
+		g.Refused(t, maintenance.Compact{Revision: 1 << 40}, "past-revision")
 	})
 	require.Greater(t, g.FillQuota(t, "/full"), 40)
 	labtest.Eventually(t, "an alarm is raised", func() bool { return len(labtest.Observe(t, rig).Alarms()) > 0 })
 	labtest.Chain(t, "the alarm stays while its cause does", func(t *testing.T) {
-		r := g.Refused(t, procedure.DisarmAlarm{}, "alarm-cause")
+		r := g.Refused(t, maintenance.DisarmAlarm{}, "alarm-cause")
 		require.Contains(t, r.Hint.String(), "compact", "which of its two ways goes first is for the share in use to say")
-		report := procedure.AlarmsOf(labtest.Observe(t, rig))
+		report := maintenance.AlarmsOf(labtest.Observe(t, rig))
 		require.NotEmpty(t, report.Alarms)
 		require.Equal(t, "NOSPACE", report.Alarms[0].Kind)
 		require.NotEmpty(t, report.Alarms[0].Cause)
 		require.Equal(t, int64(quota), report.Databases[0].Quota)
 	})
 	labtest.Chain(t, "compact", func(t *testing.T) {
-		p := procedure.Compact{Revision: labtest.Observe(t, rig).Revision() - 2, Keep: 2}
+		p := maintenance.Compact{Revision: labtest.Observe(t, rig).Revision() - 2, Keep: 2}
 		// A reader, such as a backup, keeps the freed pages in use. The member counts them again only when it
 		// writes, and under NOSPACE it does not.
 		g.Ask(t, []string{h11}, func(_ context.Context, c *clientv3.Client) {
@@ -76,32 +78,32 @@ func TestFullDatabase(t *testing.T) {
 		g.Unchanged(t, p)
 		labtest.Eventually(t, "what was compacted is not in use any more", func() bool {
 			var used int64
-			for _, d := range procedure.AlarmsOf(labtest.Observe(t, rig)).Databases {
+			for _, d := range maintenance.AlarmsOf(labtest.Observe(t, rig)).Databases {
 				used = max(used, d.Used)
 			}
 			return used < quota/4
 		})
 		g.Known = nil
-		r := g.Refused(t, procedure.DisarmAlarm{}, "alarm-cause")
+		r := g.Refused(t, maintenance.DisarmAlarm{}, "alarm-cause")
 		require.Contains(t, r.Hint.String(), "defrag", "the file is as large as it was")
 		require.Contains(t, r.Hint.String(), "release the unused space")
 	})
 	labtest.Chain(t, "defragment", func(t *testing.T) {
 		last := labtest.Leader(t, labtest.Observe(t, rig))
-		res := labtest.MustRun(t, rig, procedure.Defragment{Least: 16 << 20})
+		res := labtest.MustRun(t, rig, maintenance.Defragment{Least: 16 << 20})
 		require.Len(t, res.Plan.Stages, 3)
 		require.NotEqual(t, last, labtest.Leader(t, res.View), "no leader is defragmented")
-		for _, d := range procedure.AlarmsOf(res.View).Databases {
+		for _, d := range maintenance.AlarmsOf(res.View).Databases {
 			require.Less(t, d.Size, int64(quota/4), "%s", d.Host)
 		}
 		g.Known = nil
-		g.Unchanged(t, procedure.Defragment{Least: 16 << 20})
+		g.Unchanged(t, maintenance.Defragment{Least: 16 << 20})
 	})
 	labtest.Chain(t, "disarm", func(t *testing.T) {
-		res := labtest.MustRun(t, rig, procedure.DisarmAlarm{})
+		res := labtest.MustRun(t, rig, maintenance.DisarmAlarm{})
 		require.Empty(t, res.View.Alarms())
 		g.Known = nil
-		g.Unchanged(t, procedure.DisarmAlarm{})
+		g.Unchanged(t, maintenance.DisarmAlarm{})
 		g.Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
 			_, err := c.Put(ctx, "/after", "x")
 			require.NoError(t, err)
@@ -133,7 +135,7 @@ func TestHashIsKept(t *testing.T) {
 				_, err = m.HashKV(t.Context(), to-1)
 				return err
 			}
-			labtest.MustRun(t, rg, procedure.Compact{Revision: to})
+			labtest.MustRun(t, rg, maintenance.Compact{Revision: to})
 			for _, h := range []string{h10, h11, h12} {
 				labtest.Eventually(t, "it has the hash", func() bool { return hash(h) == nil })
 			}
@@ -161,9 +163,9 @@ func TestLargeDataIsCompared(t *testing.T) {
 			revision = r.Header.Revision
 		})
 	}
-	p := procedure.ReplaceMember{Old: h12, New: h13, Stamp: plan.Stamp(time.Now())}
+	p := membership.ReplaceMember{Old: h12, New: h13, Stamp: plan.Stamp(time.Now())}
 	require.Contains(t, g.Refused(t, p, "data-compared").Hint.String(), "compact")
-	labtest.MustRun(t, rig, procedure.Compact{Revision: revision})
+	labtest.MustRun(t, rig, maintenance.Compact{Revision: revision})
 	require.Equal(t, []string{h10, h11, h13}, labtest.Voters(labtest.MustRun(t, rig, p).View))
 	labtest.RequireConsistent(t, rig)
 }
@@ -177,8 +179,8 @@ func TestDefragmentWithOneDown(t *testing.T) {
 	labtest.MustRun(t, rig, labtest.Create("down"))
 	waste(t, g, 24)
 	labtest.Crash(t, rig, h12)
-	g.Refused(t, procedure.Defragment{Least: 1 << 20}, "voters-answer")
-	g.Refused(t, procedure.MoveLeadership{To: h12}, "heir")
+	g.Refused(t, maintenance.Defragment{Least: 1 << 20}, "voters-answer")
+	g.Refused(t, maintenance.MoveLeadership{To: h12}, "heir")
 }
 
 // waste leaves the given number of MiB unused in the database.
@@ -229,7 +231,7 @@ func TestRotateCertificates(t *testing.T) {
 		require.NoError(t, err)
 		r := <-watch
 		require.NoError(t, r.Err())
-		labtest.MustRun(t, rig, procedure.RotateCerts{Since: since})
+		labtest.MustRun(t, rig, rotation.RotateCerts{Since: since})
 		_, err = c.Put(ctx, "/rotate", "after")
 		require.NoError(t, err)
 		r = <-watch
@@ -240,8 +242,8 @@ func TestRotateCertificates(t *testing.T) {
 		require.NotEqual(t, was[h], now, "%s shows another certificate", h)
 		require.Equal(t, pids[h], labtest.UnitOf(t, rig, h).PID, "etcd on %s was not restarted", h)
 	}
-	g.Unchanged(t, procedure.RotateCerts{Since: since})
+	g.Unchanged(t, rotation.RotateCerts{Since: since})
 	// Peers also accept the new certificates: a restart reopens all connections.
-	labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
+	labtest.MustRun(t, rig, maintenance.Restart{Since: time.Now()})
 	labtest.RequireConsistent(t, rig)
 }

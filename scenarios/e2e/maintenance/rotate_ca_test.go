@@ -20,7 +20,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -149,7 +150,7 @@ func TestRotateCA(t *testing.T) {
 		require.NoError(t, err)
 		return &caller{name: name, rig: rig, ca: trust, cert: p.CertPEM, key: p.KeyPEM}
 	}
-	trust, sign, retire := procedure.RotateAuthority{Phase: view.Trust}, procedure.RotateAuthority{Phase: view.Sign}, procedure.RotateAuthority{Phase: view.Retire, Stamp: plan.Stamp(time.Now())}
+	trust, sign, retire := rotation.RotateAuthority{Phase: view.Trust}, rotation.RotateAuthority{Phase: view.Sign}, rotation.RotateAuthority{Phase: view.Retire, Stamp: plan.Stamp(time.Now())}
 	refused := func(p plan.Procedure, safeguard string) {
 		t.Helper()
 		_, err := labtest.Run(t, rig, p)
@@ -197,7 +198,7 @@ func TestRotateCA(t *testing.T) {
 		require.ErrorContains(t, told.listen(t.Context(), h), "remote error: tls: ")
 	}
 	labtest.On(rig).Unchanged(t, retire)
-	labtest.MustRun(t, rig, procedure.RotateCerts{Since: time.Now()})
-	labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
+	labtest.MustRun(t, rig, rotation.RotateCerts{Since: time.Now()})
+	labtest.MustRun(t, rig, maintenance.Restart{Since: time.Now()})
 	labtest.RequireConsistent(t, rig)
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func runAll(t *testing.T, rig *rig.Rig, version string) {
@@ -52,7 +53,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		rig := labtest.BuildSpec(t, spec)
 		labtest.MustRun(t, rig, labtest.Create(token))
 		for _, h := range spec.Spares {
-			labtest.MustRun(t, rig, procedure.AddMember{Host: h})
+			labtest.MustRun(t, rig, membership.AddMember{Host: h})
 		}
 		require.Equal(t, []string{h10, h11, h12, h13, h14}, labtest.Voters(labtest.Observe(t, rig)), "nothing is to be seen of it")
 		return rig
@@ -86,7 +87,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		r = labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "stored-members")
 		require.Contains(t, r.Found, "as a learner, although it was promoted")
 		require.Contains(t, r.Hint.String(), "restart")
-		labtest.MustRun(t, rig, procedure.Restart{Since: time.Now()})
+		labtest.MustRun(t, rig, maintenance.Restart{Since: time.Now()})
 		labtest.MustRun(t, rig, labtest.Upgrade("3.6.18"))
 		runAll(t, rig, "3.6.18")
 		require.Equal(t, []string{h10, h11, h12, h13, h14}, labtest.Voters(labtest.Observe(t, rig)))

@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -26,7 +27,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 	labtest.Chain(t, "grow from 1 to 5", func(t *testing.T) {
 		for i, name := range []string{h11, h12, h13, h14} {
-			res := labtest.MustRun(t, rig, procedure.AddMember{Host: name})
+			res := labtest.MustRun(t, rig, membership.AddMember{Host: name})
 			require.Len(t, res.View.Voters(), i+2)
 			require.Empty(t, res.View.Learners())
 			labtest.RequireConsistent(t, rig)
@@ -66,7 +67,7 @@ func TestGrowAndShrink(t *testing.T) {
 			back = h14
 		}
 		labtest.RequireRetired(t, rig, back)
-		res := labtest.MustRun(t, rig, procedure.AddMember{Host: back})
+		res := labtest.MustRun(t, rig, membership.AddMember{Host: back})
 		require.Equal(t, labtest.Sorted([]string{last[0], back}), labtest.Voters(res.View))
 		f := labtest.Facts(t, rig, back)
 		require.True(t, f.Units[config.UnitName].Runs())
@@ -92,14 +93,14 @@ func TestRemoveTheDead(t *testing.T) {
 		labtest.RequireRetired(t, rig, h12)
 	})
 	labtest.Chain(t, "voter that hangs", func(t *testing.T) {
-		labtest.MustRun(t, rig, procedure.AddMember{Host: h12})
+		labtest.MustRun(t, rig, membership.AddMember{Host: h12})
 		require.NoError(t, rig.Lab.Member(t.Context(), h12, syscall.SIGSTOP))
 		res := labtest.MustRun(t, rig, labtest.Remove(h12))
 		require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
 		labtest.RequireRetired(t, rig, h12)
 	})
 	labtest.Chain(t, "voter without power", func(t *testing.T) {
-		labtest.MustRun(t, rig, procedure.AddMember{Host: h13})
+		labtest.MustRun(t, rig, membership.AddMember{Host: h13})
 		require.NoError(t, rig.Lab.Power(t.Context(), h13, false))
 		res := labtest.MustRun(t, rig, labtest.Remove(h13))
 		require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
@@ -109,9 +110,9 @@ func TestRemoveTheDead(t *testing.T) {
 		require.NoError(t, rig.Lab.Power(t.Context(), h13, true))
 		labtest.Eventually(t, "its etcd stops for good", func() bool { return !labtest.UnitOf(t, rig, h13).Runs() })
 		require.Equal(t, []string{h10, h11}, labtest.Voters(labtest.Observe(t, rig)))
-		r := g.Refused(t, procedure.AddMember{Host: h13}, "blank-host")
+		r := g.Refused(t, membership.AddMember{Host: h13}, "blank-host")
 		require.Contains(t, r.Hint.String(), "purgeHost "+h13)
-		labtest.MustRun(t, rig, procedure.PurgeHost{Host: h13})
+		labtest.MustRun(t, rig, lifecycle.PurgeHost{Host: h13})
 		f := labtest.Facts(t, rig, h13)
 		require.False(t, f.Units[config.UnitName].Runs())
 		require.Empty(t, f.Dirs[config.DefaultDataDir].Entries)
@@ -138,7 +139,7 @@ func TestRemoveTheDead(t *testing.T) {
 		require.NoError(t, rig.Lab.Power(t.Context(), h14, true))
 	})
 	labtest.Chain(t, "learner that ran, without power", func(t *testing.T) {
-		_, err := labtest.Run(t, rig, procedure.AddMember{Host: h14}, labtest.StoppedAt("promote to voter"))
+		_, err := labtest.Run(t, rig, membership.AddMember{Host: h14}, labtest.StoppedAt("promote to voter"))
 		require.ErrorIs(t, err, plan.ErrInterrupted)
 		require.NoError(t, rig.Lab.Power(t.Context(), h14, false))
 		res := labtest.MustRun(t, rig, labtest.Remove(h14))
@@ -170,7 +171,7 @@ func TestAddToAQuietCluster(t *testing.T) {
 			require.NoError(t, <-failed)
 		}
 	})
-	res := labtest.MustRun(t, rig, procedure.AddMember{Host: h11})
+	res := labtest.MustRun(t, rig, membership.AddMember{Host: h11})
 	require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
 	labtest.RequireConsistent(t, rig)
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -66,14 +67,14 @@ func TestSafeguardTable(t *testing.T) {
 			{nil, no, "etcd_clean"},
 			{no, no, "etcd_clean"},
 		} {
-			r := g.Refused(t, procedure.DestroyCluster{Clean: c.clean, Safeguard: c.safeguard, Stamp: stamp}, c.by)
+			r := g.Refused(t, lifecycle.DestroyCluster{Clean: c.clean, Safeguard: c.safeguard, Stamp: stamp}, c.by)
 			require.Contains(t, r.Hint.String(), "for one run")
 		}
 	}
 
 	labtest.Chain(t, "create: etcd nowhere, cut off twice, gone on", func(t *testing.T) {
-		g.Unchanged(t, procedure.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
-		g.Unchanged(t, procedure.PurgeCluster{})
+		g.Unchanged(t, lifecycle.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
+		g.Unchanged(t, lifecycle.PurgeCluster{})
 		first := labtest.CreateWithNewToken(t, nil, nil)
 		token = first.Token
 		_, err := labtest.Run(t, rg, first, labtest.StoppedAt("start etcd"))
@@ -89,7 +90,7 @@ func TestSafeguardTable(t *testing.T) {
 		g.Known = nil
 	})
 	labtest.Chain(t, "create: healthy and as described", func(t *testing.T) {
-		for _, p := range []procedure.CreateCluster{labtest.CreateWithNewToken(t, nil, nil), labtest.CreateWithNewToken(t, no, yes), labtest.CreateWithNewToken(t, nil, no)} {
+		for _, p := range []lifecycle.CreateCluster{labtest.CreateWithNewToken(t, nil, nil), labtest.CreateWithNewToken(t, no, yes), labtest.CreateWithNewToken(t, nil, no)} {
 			g.Unchanged(t, p)
 		}
 	})
@@ -119,8 +120,8 @@ func TestSafeguardTable(t *testing.T) {
 		}
 		g.Refused(t, labtest.CreateWithNewToken(t, yes, nil), "etcd_safeguard")
 		g.Refused(t, labtest.CreateWithNewToken(t, nil, no), "etcd_clean")
-		g.Refused(t, procedure.DestroyCluster{Stamp: stamp}, "etcd_safeguard")
-		g.Refused(t, procedure.DestroyCluster{Safeguard: no, Stamp: stamp}, "etcd_clean")
+		g.Refused(t, lifecycle.DestroyCluster{Stamp: stamp}, "etcd_safeguard")
+		g.Refused(t, lifecycle.DestroyCluster{Safeguard: no, Stamp: stamp}, "etcd_clean")
 		var asked plan.Consent
 		g.Refused(t, labtest.CreateWithNewToken(t, yes, no), "consent", labtest.WithoutConsent(&asked))
 		require.Equal(t, view.ID(id), asked.Code, "read from the logs")
@@ -147,15 +148,15 @@ func TestSafeguardTable(t *testing.T) {
 			require.NoError(t, os.MkdirAll(dir, 0o700))
 			require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(rg.Lab.Root(h12), aside))))
 		})
-		r := g.Refused(t, procedure.AddMember{Host: h13}, "blank-host")
+		r := g.Refused(t, membership.AddMember{Host: h13}, "blank-host")
 		require.Contains(t, r.Hint.String(), "purgeHost "+h13)
 		require.NotContains(t, r.Found, view.ID(id))
-		labtest.MustRun(t, rg, procedure.PurgeHost{Host: h13})
+		labtest.MustRun(t, rg, lifecycle.PurgeHost{Host: h13})
 		g.Known = nil
 	})
 	labtest.Chain(t, "destroy: after consent", func(t *testing.T) {
 		var asked plan.Consent
-		p := procedure.DestroyCluster{Clean: yes, Safeguard: no, Stamp: plan.Stamp(time.Now().Add(time.Second))}
+		p := lifecycle.DestroyCluster{Clean: yes, Safeguard: no, Stamp: plan.Stamp(time.Now().Add(time.Second))}
 		g.Refused(t, p, "consent", labtest.WithoutConsent(&asked))
 		require.Equal(t, view.ID(id), asked.Code)
 		before := snapshots(t, rg)
@@ -170,7 +171,7 @@ func TestSafeguardTable(t *testing.T) {
 			require.Len(t, d.Aside, 2)
 		}
 		g.Known = nil
-		g.Unchanged(t, procedure.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
+		g.Unchanged(t, lifecycle.DestroyCluster{Stamp: stamp}) // no host has etcd, so there is nothing to do
 	})
 	labtest.Chain(t, "create: after a destroy", func(t *testing.T) {
 		res := labtest.MustRun(t, rg, labtest.CreateWithNewToken(t, nil, nil))
@@ -182,10 +183,10 @@ func TestSafeguardTable(t *testing.T) {
 	})
 	labtest.Chain(t, "purge: asks neither, but for consent", func(t *testing.T) {
 		var asked plan.Consent
-		g.Refused(t, procedure.PurgeCluster{}, "consent", labtest.WithoutConsent(&asked))
+		g.Refused(t, lifecycle.PurgeCluster{}, "consent", labtest.WithoutConsent(&asked))
 		require.Equal(t, "delete", asked.Verb)
 		require.Equal(t, view.ID(id), asked.Code)
-		labtest.MustRun(t, rg, procedure.PurgeCluster{})
+		labtest.MustRun(t, rg, lifecycle.PurgeCluster{})
 		for _, name := range hosts {
 			f := labtest.Facts(t, rg, name)
 			require.False(t, f.Units[config.UnitName].Runs())
@@ -198,7 +199,7 @@ func TestSafeguardTable(t *testing.T) {
 			}
 		}
 		g.Known = nil
-		g.Unchanged(t, procedure.PurgeCluster{})
+		g.Unchanged(t, lifecycle.PurgeCluster{})
 	})
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 // withClients is an inventory with one member, plus PostgreSQL and monitoring hosts. This lab
@@ -58,7 +59,7 @@ func TestClientsFollow(t *testing.T) {
 	lay(h30, "/infra/targets/etcd", "/infra/targets/etcd/etcd-1.yml", targetFile("etcd-1", h10))
 	lay(h30, "/infra/conf", config.PatronictlInfraPath, patroniFile("10.10.10.10:2379"))
 
-	labtest.MustRun(t, rig, procedure.AddMember{Host: h11})
+	labtest.MustRun(t, rig, membership.AddMember{Host: h11})
 	const both, bothURLs = "10.10.10.10:2379,10.10.10.11:2379", "https://10.10.10.10:2379, https://10.10.10.11:2379"
 	for path, want := range map[[2]string]string{
 		{h31, config.PatroniPath}:         patroniFile(both),
@@ -71,7 +72,7 @@ func TestClientsFollow(t *testing.T) {
 		require.Equal(t, want, string(f.Content), "%s on %s", path[1], path[0])
 		require.EqualValues(t, 0o640, f.Mode)
 	}
-	empty := labtest.MustRun(t, rig, procedure.ReloadConfig{})
+	empty := labtest.MustRun(t, rig, rollout.ReloadConfig{})
 	require.True(t, empty.Plan.Empty(), "%s", empty.Plan.Text(empty.View))
 
 	labtest.MustRun(t, rig, labtest.Remove(h10), labtest.Waiving("spare"))
@@ -89,7 +90,7 @@ func TestTargetsFollow(t *testing.T) {
 	labtest.MustRun(t, rig, labtest.Create("targets"))
 	labtest.Act(t, rig, h30, host.MakeDir{Path: "/infra/targets/etcd", Owner: "root", Group: "root", Mode: 0o755},
 		host.WriteFile{Path: "/infra/targets/etcd/etcd-1.yml", Content: []byte(targetFile("etcd-1", h10)), Owner: "root", Group: "root", Mode: 0o640})
-	labtest.MustRun(t, rig, procedure.AddMember{Host: h11})
+	labtest.MustRun(t, rig, membership.AddMember{Host: h11})
 	require.Equal(t, targetFile("etcd-2", h11), string(fileOn(t, rig, h30, "/infra/targets/etcd/etcd-2.yml").Content))
 	labtest.MustRun(t, rig, labtest.Remove(h10), labtest.Waiving("spare"))
 	require.False(t, fileOn(t, rig, h30, "/infra/targets/etcd/etcd-1.yml").Exists)

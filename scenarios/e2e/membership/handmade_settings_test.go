@@ -10,7 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -45,14 +47,14 @@ func TestSettingsOfAHandmadeCluster(t *testing.T) {
 
 	// systemd has not read the drop-in yet, and the restart would make it do so.
 	labtest.Act(t, rig, h12, rootFile(dropIns+"/recovery.conf", "[Service]\nEnvironmentFile=/etc/recovery\n"), rootFile("/etc/recovery", "ETCD_FORCE_NEW_CLUSTER=true\n"))
-	res, err := labtest.Run(t, rig, procedure.Restart{Since: time.Now()}, plainly(rig))
+	res, err := labtest.Run(t, rig, maintenance.Restart{Since: time.Now()}, plainly(rig))
 	require.ErrorContains(t, err, "safe-settings on "+h12+": force-new-cluster is set in /etc/recovery")
 	require.False(t, res.Changed)
 	labtest.Act(t, rig, h12, host.RemoveFile{Path: dropIns + "/recovery.conf"})
 
-	_, err = labtest.Run(t, rig, procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, plainly(rig))
+	_, err = labtest.Run(t, rig, rollout.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, plainly(rig))
 	require.NoError(t, err)
-	_, err = labtest.Run(t, rig, procedure.AddMember{Host: h13}, plainly(rig))
+	_, err = labtest.Run(t, rig, membership.AddMember{Host: h13}, plainly(rig))
 	require.NoError(t, err)
 	metrics := "http://" + h13 + ":2381/health"
 	facts, err := rig.Lab.Host(h13).Look(t.Context(), host.Question{Files: []string{conf, key}, HTTP: []string{metrics}})

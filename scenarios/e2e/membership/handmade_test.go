@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -130,7 +130,7 @@ func TestHandmadeCluster(t *testing.T) {
 	}
 	require.Empty(t, rep.Findings)
 
-	res, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, plainly(rig))
+	res, err := labtest.Run(t, rig, membership.AddMember{Host: h13}, plainly(rig))
 	require.NoError(t, err)
 	require.Len(t, res.View.Voters(), 4)
 	m, ok := res.View.At(h13)
@@ -177,7 +177,7 @@ func TestHandmadeCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, f.Dirs["/var/lib/etcd/default"].Aside, 1)
 		if name == h10 {
-			_, err = labtest.Run(t, rig, procedure.AddMember{Host: h10}, plainly(rig))
+			_, err = labtest.Run(t, rig, membership.AddMember{Host: h10}, plainly(rig))
 			require.NoError(t, err, "it comes back under the package's unit")
 			require.Contains(t, labtest.UnitOf(t, rig, h10).Path, "/lib/systemd/system/etcd.service")
 		}
@@ -197,7 +197,7 @@ func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 	labtest.Act(t, rig, h10, rootFile("/etc/systemd/system/etcd.service", unit), rootFile("/etc/default/etcd", env),
 		host.MakeDir{Path: "/var/lib/etcd/default", Owner: "etcd", Group: "etcd", Mode: 0o700},
 		host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
-	_, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, plainly(rig))
+	_, err := labtest.Run(t, rig, membership.AddMember{Host: h13}, plainly(rig))
 	var r *plan.Refusal
 	require.ErrorAs(t, err, &r)
 	require.Equal(t, "plain-unit", r.Safeguard)
@@ -323,7 +323,7 @@ func TestHandmadeYAMLWithTLS(t *testing.T) {
 		require.Equal(t, "active, enabled", m.Unit)
 	}
 
-	_, err = labtest.Run(t, rig, procedure.AddMember{Host: h13})
+	_, err = labtest.Run(t, rig, membership.AddMember{Host: h13})
 	require.NoError(t, err)
 	files := func(h string, paths ...string) map[string]host.File {
 		t.Helper()

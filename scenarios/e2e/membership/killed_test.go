@@ -22,7 +22,8 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -53,13 +54,13 @@ func victims() map[string]victim {
 		"createCluster": {
 			args: words("createCluster"),
 			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.MustRun(t, g.Rig, procedure.PurgeCluster{})
+				labtest.MustRun(t, g.Rig, lifecycle.PurgeCluster{})
 				require.NoError(t, os.RemoveAll(filepath.Join(filepath.Dir(g.Inventory()), "files")))
 			},
 		},
 		"destroyCluster": {
 			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.MustRun(t, g.Rig, procedure.PurgeCluster{})
+				labtest.MustRun(t, g.Rig, lifecycle.PurgeCluster{})
 				labtest.EnsureCluster(t, g)
 			},
 			args: func(t *testing.T, g *labtest.Cluster) []string {
@@ -68,12 +69,12 @@ func victims() map[string]victim {
 		},
 		"restore": {
 			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.MustRun(t, g.Rig, procedure.PurgeCluster{})
+				labtest.MustRun(t, g.Rig, lifecycle.PurgeCluster{})
 				labtest.MustRun(t, g.Rig, labtest.CreateWithNewToken(t, nil, nil))
 				g.PutKeys(t, h10, "/kept", 5)
 				file := filepath.Join(g.State(), "kept.db")
 				require.NoError(t, errors.Join(os.RemoveAll(file), os.RemoveAll(file+".json")))
-				labtest.MustRun(t, g.Rig, procedure.Snapshot{File: file, Since: time.Now()})
+				labtest.MustRun(t, g.Rig, backup.Snapshot{File: file, Since: time.Now()})
 				labtest.Crash(t, g.Rig, h10)
 				labtest.Crash(t, g.Rig, h12)
 			},

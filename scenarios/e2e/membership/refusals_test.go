@@ -24,7 +24,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -73,7 +77,7 @@ func TestRefusedNewcomers(t *testing.T) {
 		{"has its peer port taken", h17, "blank-host", "port 2380 is in use"},
 	} {
 		labtest.Chain(t, "add host that "+c.name, func(t *testing.T) {
-			r := g.Refused(t, procedure.AddMember{Host: c.host}, c.safeguard)
+			r := g.Refused(t, membership.AddMember{Host: c.host}, c.safeguard)
 			require.Equal(t, c.host, r.Host)
 			require.Contains(t, r.Found, c.found)
 		})
@@ -86,14 +90,14 @@ func TestRefusedNewcomers(t *testing.T) {
 			conf := strings.Replace(string(labtest.Facts(t, rig, h14).Files[config.ConfPath].Content), "/data/etcd", "/data/other", 1)
 			labtest.Act(t, rig, h14, host.WriteFile{Path: config.ConfPath, Content: []byte(conf), Owner: "etcd", Group: "etcd", Mode: 0o644}, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 		})
-		r := g.Refused(t, procedure.AddMember{Host: h14}, "blank-host")
+		r := g.Refused(t, membership.AddMember{Host: h14}, "blank-host")
 		require.Contains(t, r.Found, "/data/other contains the data of member")
 	})
 	labtest.Chain(t, "purge a member", func(t *testing.T) {
-		g.Refused(t, procedure.PurgeHost{Host: h12}, "no-member")
+		g.Refused(t, lifecycle.PurgeHost{Host: h12}, "no-member")
 	})
 	labtest.Chain(t, "add what is no host", func(t *testing.T) {
-		g.Refused(t, procedure.AddMember{Host: "a b"}, "valid-host")
+		g.Refused(t, membership.AddMember{Host: "a b"}, "valid-host")
 	})
 
 	// Removing a member.
@@ -132,7 +136,7 @@ func TestRefusedInventories(t *testing.T) {
 			require.NoError(t, err)
 			return []byte(strings.Replace(string(content), "etcd_seq: 4", "etcd_seq: 4, etcd_quota_backend_bytes: 2147483648", 1))
 		})
-		r := g.Refused(t, procedure.AddMember{Host: h13}, "quota", less)
+		r := g.Refused(t, membership.AddMember{Host: h13}, "quota", less)
 		require.Contains(t, r.Found, "2147483648")
 		require.Equal(t, h13, r.Host)
 	})
@@ -144,20 +148,20 @@ func TestRefusedInventories(t *testing.T) {
 			require.NoError(t, err)
 			return content
 		})
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h11), procedure.ReloadConfig{}, procedure.Restart{Since: time.Now()}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: h13}, labtest.Remove(h11), rollout.ReloadConfig{}, maintenance.Restart{Since: time.Now()}} {
 			r := g.Refused(t, p, "inventory-agrees", stale)
 			require.Contains(t, r.Found, h12)
 			require.Contains(t, r.Found, h14)
 		}
 		g.Refused(t, labtest.Destroy(), "inventory-agrees", stale)
-		g.Refused(t, procedure.CreateCluster{Token: "etcd-20260101T000000Z-stale", Stamp: "20260101T000000Z"}, "inventory-agrees", stale)
+		g.Refused(t, lifecycle.CreateCluster{Token: "etcd-20260101T000000Z-stale", Stamp: "20260101T000000Z"}, "inventory-agrees", stale)
 	})
 	labtest.Chain(t, "inventory with a fault", func(t *testing.T) {
 		faulty := edited(func(content []byte) []byte {
 			return []byte(strings.Replace(string(content), "etcd_seq: 2", "etcd_seq: 1", 1))
 		})
-		g.Refused(t, procedure.AddMember{Host: h13}, "inventory-sound", faulty)
-		g.Refused(t, procedure.Restart{Since: time.Now()}, "inventory-sound", faulty)
+		g.Refused(t, membership.AddMember{Host: h13}, "inventory-sound", faulty)
+		g.Refused(t, maintenance.Restart{Since: time.Now()}, "inventory-sound", faulty)
 	})
 	labtest.Chain(t, "inventory that cannot be written", func(t *testing.T) {
 		var path string
@@ -167,12 +171,12 @@ func TestRefusedInventories(t *testing.T) {
 		same(o)
 		path = o.Site.Inventory
 		unwritable(t, filepath.Dir(path), func() {
-			r := g.Refused(t, procedure.AddMember{Host: h13}, "inventory-writable", same)
+			r := g.Refused(t, membership.AddMember{Host: h13}, "inventory-writable", same)
 			require.Contains(t, r.Hint.String(), "-inventory=patch")
 			g.Refused(t, labtest.Remove(h12), "inventory-writable", same, labtest.Waiving("spare"))
 			// The inventory need not be writable if editing is turned off.
 			o.Site.Edit = "none"
-			plan, v, err := o.Runner.Explain(t.Context(), procedure.AddMember{Host: h13})
+			plan, v, err := o.Runner.Explain(t.Context(), membership.AddMember{Host: h13})
 			require.NoError(t, err)
 			require.Empty(t, plan.Objections(v))
 		})
@@ -183,15 +187,15 @@ func TestRefusedInventories(t *testing.T) {
 		state := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(state, "cluster-id.etcd"), []byte("abcdef\n"), 0o600))
 		other := func(o *rig.Operator) { o.Site.State = state }
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: time.Now()}, procedure.Snapshot{File: filepath.Join(state, "s.db"), Since: time.Now()}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: h13}, labtest.Remove(h12), maintenance.Restart{Since: time.Now()}, backup.Snapshot{File: filepath.Join(state, "s.db"), Since: time.Now()}} {
 			r := g.Refused(t, p, "remembered-cluster", other)
 			require.Contains(t, r.Found, "abcdef")
 		}
 	})
 	labtest.Chain(t, "no CA in files/pki", func(t *testing.T) {
 		none := func(o *rig.Operator) { o.Site.PKI = t.TempDir() }
-		g.Refused(t, procedure.AddMember{Host: h13}, "ca", none)
-		r := g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", none)
+		g.Refused(t, membership.AddMember{Host: h13}, "ca", none)
+		r := g.Refused(t, lifecycle.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", none)
 		require.Contains(t, r.Hint.String(), "files/pki")
 	})
 	labtest.Chain(t, "another CA in files/pki", func(t *testing.T) {
@@ -200,8 +204,8 @@ func TestRefusedInventories(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, dir.Save(ca))
 		other := func(o *rig.Operator) { o.Site.PKI = dir.Root }
-		g.Refused(t, procedure.AddMember{Host: h13}, "ca", other)
-		g.Refused(t, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", other)
+		g.Refused(t, membership.AddMember{Host: h13}, "ca", other)
+		g.Refused(t, lifecycle.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-ca", Stamp: "20260101T000000Z"}, "ca", other)
 	})
 
 	// Concurrent runs.
@@ -221,7 +225,7 @@ func TestRefusedInventories(t *testing.T) {
 		})
 		g.Change(func() {
 			go func() {
-				_, err := first.Runner.Do(t.Context(), procedure.Restart{Since: time.Now()})
+				_, err := first.Runner.Do(t.Context(), maintenance.Restart{Since: time.Now()})
 				ended <- err
 			}()
 			select {
@@ -230,7 +234,7 @@ func TestRefusedInventories(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		r := g.Refused(t, procedure.AddMember{Host: h13}, "lock")
+		r := g.Refused(t, membership.AddMember{Host: h13}, "lock")
 		require.Contains(t, r.Found, "operator@admin")
 		require.Contains(t, r.Found, "restart")
 		close(goOn)
@@ -251,7 +255,7 @@ func TestRefusedWithoutHosts(t *testing.T) {
 
 	labtest.Chain(t, "infra host without power", func(t *testing.T) {
 		g.Change(func() { require.NoError(t, rig.Lab.Power(t.Context(), infraHost, false)) })
-		r := g.Refused(t, procedure.AddMember{Host: h13}, "references-reachable")
+		r := g.Refused(t, membership.AddMember{Host: h13}, "references-reachable")
 		require.Equal(t, infraHost, r.Host)
 		g.Refused(t, labtest.Remove(h12), "references-reachable", labtest.Waiving("spare"))
 		g.Change(func() { require.NoError(t, rig.Lab.Power(t.Context(), infraHost, true)) })
@@ -259,13 +263,13 @@ func TestRefusedWithoutHosts(t *testing.T) {
 	labtest.Chain(t, "member without power", func(t *testing.T) {
 		g.Change(func() { require.NoError(t, rig.Lab.Power(t.Context(), h12, false)) })
 		stamp := "20260101T000000Z"
-		for _, p := range []plan.Procedure{procedure.DestroyCluster{Stamp: stamp}, procedure.PurgeCluster{}, procedure.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-off", Stamp: stamp}} {
+		for _, p := range []plan.Procedure{lifecycle.DestroyCluster{Stamp: stamp}, lifecycle.PurgeCluster{}, lifecycle.CreateCluster{Clean: new(true), Token: "etcd-20260101T000000Z-off", Stamp: stamp}} {
 			r := g.Refused(t, p, "unreachable")
 			require.Equal(t, h12, r.Host)
 			require.NotEmpty(t, r.Risk, "this one can be waived")
 		}
-		g.Refused(t, procedure.PurgeHost{Host: h12}, "no-member")
-		r := g.Refused(t, procedure.ReloadConfig{Restart: true, Since: time.Now()}, "references-reachable")
+		g.Refused(t, lifecycle.PurgeHost{Host: h12}, "no-member")
+		r := g.Refused(t, rollout.ReloadConfig{Restart: true, Since: time.Now()}, "references-reachable")
 		require.Equal(t, h12, r.Host)
 	})
 }
@@ -282,13 +286,13 @@ func TestRefusedVotes(t *testing.T) {
 	labtest.MustRun(t, rig, labtest.Create("votes"))
 	g.Change(func() { labtest.Crash(t, rig, h12) })
 
-	r := g.Refused(t, procedure.AddMember{Host: h13}, "votes", labtest.Waiving("voters-answer"))
+	r := g.Refused(t, membership.AddMember{Host: h13}, "votes", labtest.Waiving("voters-answer"))
 	require.Contains(t, r.Hint.String(), "removeMember "+h12)
 	for _, living := range []string{h10, h11} {
 		r := g.Refused(t, labtest.Remove(living), "votes", labtest.Waiving("spare", "voters-answer"))
 		require.Contains(t, r.Hint.String(), "removeMember "+h12)
 	}
-	g.Refused(t, procedure.Restart{Since: time.Now()}, "voters-answer")
+	g.Refused(t, maintenance.Restart{Since: time.Now()}, "voters-answer")
 
 	res := labtest.MustRun(t, rig, labtest.Remove(h12))
 	require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
@@ -374,7 +378,7 @@ func TestPending(t *testing.T) {
 
 	others := func(t *testing.T) {
 		t.Helper()
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: h14}, labtest.Remove(h12), procedure.Restart{Since: time.Now()}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: h14}, labtest.Remove(h12), maintenance.Restart{Since: time.Now()}} {
 			r := g.Refused(t, p, "nothing-pending", labtest.Waiving("inventory-agrees"))
 			require.Equal(t, h13, r.Host)
 			require.Contains(t, r.Hint.String(), "removeMember "+h13)
@@ -397,7 +401,7 @@ func TestPending(t *testing.T) {
 		g.Known = nil
 	})
 	labtest.Chain(t, "learner that runs", func(t *testing.T) {
-		_, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
+		_, err := labtest.Run(t, rig, membership.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
 		require.ErrorIs(t, err, plan.ErrInterrupted)
 		g.Known = nil
 		v := labtest.Observe(t, rig)
@@ -405,7 +409,7 @@ func TestPending(t *testing.T) {
 		others(t)
 	})
 	labtest.Chain(t, "the same host goes on", func(t *testing.T) {
-		res := labtest.MustRun(t, rig, procedure.AddMember{Host: h13})
+		res := labtest.MustRun(t, rig, membership.AddMember{Host: h13})
 		require.Equal(t, []string{h10, h11, h12, h13}, labtest.Voters(res.View))
 		g.Known = nil
 	})
@@ -464,7 +468,7 @@ func TestAlarms(t *testing.T) {
 
 	labtest.Chain(t, "raised by a learner that is given up", func(t *testing.T) {
 		g.Ask(t, []string{h10, h11, h12}, func(ctx context.Context, c *clientv3.Client) { require.NoError(t, put(ctx, c, 4)) })
-		_, err := labtest.Run(t, rig, procedure.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
+		_, err := labtest.Run(t, rig, membership.AddMember{Host: h13}, labtest.StoppedAt("promote to voter"))
 		require.ErrorIs(t, err, plan.ErrInterrupted)
 		// Lower the learner's quota by hand. No procedure would do this.
 		conf := string(labtest.Facts(t, rig, h13).Files[config.ConfPath].Content)
@@ -479,14 +483,14 @@ func TestAlarms(t *testing.T) {
 			})
 		})
 		alarmed(t)
-		g.Refused(t, procedure.AddMember{Host: h13}, "no-alarm") // even resuming the add is refused
+		g.Refused(t, membership.AddMember{Host: h13}, "no-alarm") // even resuming the add is refused
 		res := labtest.MustRun(t, rig, labtest.Remove(h13))
 		require.Equal(t, []string{h10, h11, h12}, labtest.Voters(res.View))
 		require.Empty(t, res.View.Learners())
 		g.Known = nil
 	})
 	labtest.Chain(t, "left behind by it", func(t *testing.T) {
-		g.Refused(t, procedure.AddMember{Host: h13}, "no-alarm")
+		g.Refused(t, membership.AddMember{Host: h13}, "no-alarm")
 		disarm(t)
 	})
 	labtest.Chain(t, "raised by a full quota", func(t *testing.T) {
@@ -496,7 +500,7 @@ func TestAlarms(t *testing.T) {
 		})
 		alarmed(t)
 		now := time.Now()
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Restart: true, Since: now}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: h13}, labtest.Remove(h12), maintenance.Restart{Since: now}, rollout.ReloadConfig{Restart: true, Since: now}} {
 			r := g.Refused(t, p, "no-alarm", labtest.Waiving("spare"))
 			require.Contains(t, r.Found, "NOSPACE")
 			require.Contains(t, r.Hint.String(), "disarm")
@@ -504,7 +508,7 @@ func TestAlarms(t *testing.T) {
 	})
 	labtest.Chain(t, "full again as soon as it is disarmed", func(t *testing.T) {
 		disarm(t)
-		r := g.Refused(t, procedure.AddMember{Host: h13}, "quota-headroom")
+		r := g.Refused(t, membership.AddMember{Host: h13}, "quota-headroom")
 		require.Contains(t, r.Found, fmt.Sprint(quota))
 	})
 }
@@ -544,7 +548,7 @@ func TestTwoClusters(t *testing.T) {
 		return len(ids) == 2
 	})
 	now := time.Now()
-	for _, p := range []plan.Procedure{procedure.AddMember{Host: h13}, labtest.Remove(h11), labtest.Remove(h12), procedure.Restart{Since: now}, procedure.ReloadConfig{Only: []string{"etcd.conf"}, Restart: true, Since: now}} {
+	for _, p := range []plan.Procedure{membership.AddMember{Host: h13}, labtest.Remove(h11), labtest.Remove(h12), maintenance.Restart{Since: now}, rollout.ReloadConfig{Only: []string{"etcd.conf"}, Restart: true, Since: now}} {
 		r := g.Refused(t, p, "one-cluster", labtest.Waiving("voters-answer", "spare"))
 		require.Equal(t, h12, r.Host)
 		require.Contains(t, r.Found, "cluster ID mismatch")

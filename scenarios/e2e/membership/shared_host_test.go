@@ -15,7 +15,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 )
 
 const (
@@ -49,9 +53,9 @@ func TestProceduresLeaveTheOtherMemberOnAWitnessAlone(t *testing.T) {
 		labtest.MustRun(t, rig, p, options...)
 		require.Equal(t, before, otherMemberState(t, rig), "after %s", p)
 	}
-	add := procedure.AddMember{Host: labtest.Host11 + "," + witness}
+	add := membership.AddMember{Host: labtest.Host11 + "," + witness}
 
-	refusal := labtest.RefusedBy(t, rig, procedure.AddMember{Host: witness}, "blank-host")
+	refusal := labtest.RefusedBy(t, rig, membership.AddMember{Host: witness}, "blank-host")
 	require.Contains(t, refusal.Hint.String(), "etcd_systemd_unit")
 	require.NotContains(t, refusal.Hint.String(), "purgeHost")
 
@@ -62,24 +66,24 @@ func TestProceduresLeaveTheOtherMemberOnAWitnessAlone(t *testing.T) {
 	setWitnessVariables(t, rig, witnessVariables)
 	run(add)
 	require.Len(t, labtest.Observe(t, rig).LivingVoters(), 3)
-	run(procedure.InstallClientEnv{})
-	run(procedure.RotateCerts{Since: time.Now()})
+	run(auth.InstallClientEnv{})
+	run(rotation.RotateCerts{Since: time.Now()})
 
-	backup := filepath.Join(t.TempDir(), "backup.db")
-	run(procedure.Snapshot{File: backup})
-	run(labtest.Restore(t, backup), labtest.Waiving("living-quorum"))
+	file := filepath.Join(t.TempDir(), "backup.db")
+	run(backup.Snapshot{File: file})
+	run(labtest.Restore(t, file), labtest.Waiving("living-quorum"))
 
 	run(labtest.Remove(witness), labtest.Waiving("spare"))
 	setWitnessVariables(t, rig, "") // as if they had left the inventory with its entry
 	run(labtest.Remove(witness))
-	labtest.RefusedBy(t, rig, procedure.AddMember{Host: witness}, "shared-host")
-	run(procedure.PurgeHost{Host: witness})
+	labtest.RefusedBy(t, rig, membership.AddMember{Host: witness}, "shared-host")
+	run(lifecycle.PurgeHost{Host: witness})
 
 	setWitnessVariables(t, rig, witnessVariables)
-	run(procedure.AddMember{Host: witness})
+	run(membership.AddMember{Host: witness})
 	run(labtest.Destroy())
 	run(labtest.CreateWithNewToken(t, nil, nil))
-	run(procedure.PurgeCluster{Since: time.Now()})
+	run(lifecycle.PurgeCluster{Since: time.Now()})
 }
 
 func setWitnessVariables(t *testing.T, rig *rig.Rig, variables string) {

@@ -29,7 +29,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
@@ -159,7 +160,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		}
 	}
 	rolledBack := func(in incident) {
-		labtest.MustRun(in.t, in.Rig, procedure.Snapshot{File: filepath.Join(in.t.TempDir(), "backup.db"), Since: time.Now()})
+		labtest.MustRun(in.t, in.Rig, backup.Snapshot{File: filepath.Join(in.t.TempDir(), "backup.db"), Since: time.Now()})
 		in.stop(h10)
 		in.bootstrap(h10)
 	}
@@ -172,7 +173,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		defer f.Close()
 		_, err = f.WriteAt([]byte("X"), int64(bytes.Index(content, []byte("value of old"))))
 		require.NoError(in.t, err)
-		_, err = labtest.Run(in.t, in.Rig, procedure.Restart{Since: time.Now()})
+		_, err = labtest.Run(in.t, in.Rig, maintenance.Restart{Since: time.Now()})
 		require.ErrorContains(in.t, err, "its WAL is damaged")
 	}
 	corrupted := func(in incident) {
@@ -197,7 +198,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		{"two histories, all stopped", labtest.ThreeHosts, "split-cluster", h10, "", "old", func(in incident) {
 			wipedMajority(in)
 			in.stop(h11, h12)
-			_, err := labtest.Run(in.t, in.Rig, procedure.StartMember{Hosts: []string{h10, h11, h12}})
+			_, err := labtest.Run(in.t, in.Rig, maintenance.StartMember{Hosts: []string{h10, h11, h12}})
 			require.ErrorContains(in.t, err, "last-copy")
 		}},
 		{"another ID and no record", labtest.ThreeHosts, "split-cluster", h10, "", "old", func(in incident) {
@@ -234,7 +235,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		}},
 		{"restored on one host", labtest.ThreeHosts, "member-foreign", "", "", "new old", func(in incident) {
 			file := filepath.Join(in.t.TempDir(), "backup.db")
-			labtest.MustRun(in.t, in.Rig, procedure.Snapshot{File: file, Since: time.Now()})
+			labtest.MustRun(in.t, in.Rig, backup.Snapshot{File: file, Since: time.Now()})
 			in.put(h10, "new")
 			in.stop(h12)
 			in.remove(h12, "member")
@@ -311,7 +312,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			for _, h := range all {
 				require.NoError(in.t, os.WriteFile(in.file(h, "member/snap/db"), before[h], 0o600))
 			}
-			_, err := labtest.Run(in.t, in.Rig, procedure.StartMember{Hosts: all})
+			_, err := labtest.Run(in.t, in.Rig, maintenance.StartMember{Hosts: all})
 			require.Error(in.t, err)
 		}},
 		{"missing WAL", labtest.OneHost, "majority-lost", "", "", "old", func(in incident) { in.stop(h10); in.remove(h10, "member/wal") }},
@@ -382,7 +383,7 @@ func TestSettingsThatEtcdRejectsStopARestart(t *testing.T) {
 	r := in.report()
 	require.True(t, slices.ContainsFunc(r.Diagnoses, func(d report.Diagnosis) bool { return d.ID == "settings-rejected" && d.Host == h11 }), r.Text())
 	require.Zero(t, r.Spare)
-	_, err := labtest.Run(t, in.Rig, procedure.Restart{Since: time.Now()})
+	_, err := labtest.Run(t, in.Rig, maintenance.Restart{Since: time.Now()})
 	require.ErrorContains(t, err, "loud")
 	in.configure(h11, "log-format: loud\n", "")
 	r = in.report()

@@ -16,7 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/rig"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -46,7 +48,7 @@ func TestRestoreWithoutEtcdutl(t *testing.T) {
 			g, file := labtest.On(rg), filepath.Join(t.TempDir(), "s.db")
 			labtest.MustRun(t, rg, labtest.Create("first"))
 			saved := g.PutKeys(t, h10, "/kept", 20)
-			labtest.MustRun(t, rg, procedure.Snapshot{File: file, Since: time.Now()})
+			labtest.MustRun(t, rg, backup.Snapshot{File: file, Since: time.Now()})
 			for _, h := range all {
 				labtest.Crash(t, rg, h)
 				if version == "" || h != h10 {
@@ -68,9 +70,9 @@ func TestRestoreWithoutEtcdutl(t *testing.T) {
 
 			labtest.MustRun(t, rg, labtest.Restore(t, file))
 			require.Greater(t, g.PutKeys(t, h11, "/later", 1), saved+view.Bump)
-			labtest.MustRun(t, rg, procedure.Restart{Since: time.Now()})
+			labtest.MustRun(t, rg, maintenance.Restart{Since: time.Now()})
 			labtest.Act(t, rg, h13, host.RemoveFile{Path: "/usr/bin/etcdutl"})
-			labtest.MustRun(t, rg, procedure.AddMember{Host: h13})
+			labtest.MustRun(t, rg, membership.AddMember{Host: h13})
 			if version != "" {
 				require.FileExists(t, filepath.Join(rg.Lab.Root(h13), "usr/bin/etcdutl"), "copied from a sibling")
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -36,7 +36,7 @@ func TestRestore(t *testing.T) {
 	old := labtest.MustRun(t, rig, labtest.CreateWithNewToken(t, nil, nil)).View.ClusterID()
 	file := filepath.Join(t.TempDir(), "s.db")
 	kept := g.PutKeys(t, h10, "/kept", 20)
-	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now()})
 	newest := g.PutKeys(t, h11, "/lost", 7)
 	var id uint64
 
@@ -111,7 +111,7 @@ func TestRestoreRefusals(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "s.db")
 	g.PutKeys(t, h10, "/kept", 20)
-	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now()})
 	sound, err := os.ReadFile(file)
 	require.NoError(t, err)
 	record, err := os.ReadFile(file + ".json")

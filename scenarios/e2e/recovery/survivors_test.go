@@ -22,7 +22,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -53,7 +55,7 @@ func leads(t *testing.T, rig *rig.Rig, name string) {
 			return false
 		}
 		if v.HostOf(l) != name {
-			_, _ = labtest.Run(t, rig, procedure.MoveLeadership{To: name}) // the next poll checks the result
+			_, _ = labtest.Run(t, rig, maintenance.MoveLeadership{To: name}) // the next poll checks the result
 			return false
 		}
 		return true
@@ -135,7 +137,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 			require.Equal(t, early, onDisk(t, rig, h14))
 
 			file := filepath.Join(t.TempDir(), "left.db")
-			p := procedure.Snapshot{File: file, Since: time.Now()}
+			p := backup.Snapshot{File: file, Since: time.Now()}
 			labtest.RefusedBy(t, rig, p, "voters-answer")
 			p.Survivors = true
 			labtest.RefusedBy(t, rig, p, "survivors")
@@ -175,7 +177,7 @@ func TestRestoreFromALearner(t *testing.T) {
 			g := labtest.On(rig)
 			labtest.MustRun(t, rig, labtest.Create("learner"))
 			g.PutKeys(t, h10, "/early", 20)
-			_, err := labtest.Run(t, rig, procedure.AddMember{Host: h11}, labtest.StoppedAt("promote to voter"))
+			_, err := labtest.Run(t, rig, membership.AddMember{Host: h11}, labtest.StoppedAt("promote to voter"))
 			require.ErrorIs(t, err, plan.ErrInterrupted)
 			late := g.PutKeys(t, h10, "/late", 30)
 			labtest.Eventually(t, "the learner has applied it", func() bool { return labtest.Observe(t, rig).LookAt(h11).Revision >= late })
@@ -183,7 +185,7 @@ func TestRestoreFromALearner(t *testing.T) {
 			labtest.Crash(t, rig, h11)
 			wipe(t, rig, h10)
 			file := filepath.Join(t.TempDir(), "left.db")
-			labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now(), Survivors: true}, labtest.Waiving("survivors:"+h10))
+			labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now(), Survivors: true}, labtest.Waiving("survivors:"+h10))
 			res := labtest.MustRun(t, rig, labtest.Restore(t, file))
 			require.Equal(t, []string{h10, h11}, labtest.Voters(res.View))
 			require.EqualValues(t, 20, g.CountKeys(t, h10, "/early"))
@@ -203,7 +205,7 @@ func TestLogsAsEtcdReadsThem(t *testing.T) {
 	for range 2 {
 		g.PutKeys(t, h10, "/keys", 40)
 		leader, _ := labtest.Observe(t, rig).Leader()
-		labtest.MustRun(t, rig, procedure.MoveLeadership{From: labtest.Observe(t, rig).HostOf(leader)})
+		labtest.MustRun(t, rig, maintenance.MoveLeadership{From: labtest.Observe(t, rig).HostOf(leader)})
 	}
 	labtest.Crash(t, rig, h11)
 	v := look(t, rig, view.Scope{AllHosts: true, RaftLogs: true})

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 )
 
 // A twin is prepared so that a maintenance procedure has work to do on it. If a snapshot is
@@ -31,7 +31,7 @@ func TestRehearseMaintenance(t *testing.T) {
 			_, err := c.Put(ctx, "/data", strings.Repeat("x", 1<<20))
 			require.NoError(t, err)
 		})
-		labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
+		labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now()})
 	})
 	for name, c := range map[string]struct {
 		args  []string
@@ -93,7 +93,7 @@ func TestRehearseDefragWithData(t *testing.T) {
 		require.NoError(t, err)
 	})
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now()})
 	for _, args := range [][]string{{"defrag", "-least=1MiB"}, {"compact", "-keep=5"}} {
 		sum, err := rehearse.Rehearse(t.Context(), rehearse.RehearseSpec{
 			Inventory: []byte(labtest.ThreeHosts), Args: append(args, "-snapshot="+file), Snapshot: file, Revision: 26,

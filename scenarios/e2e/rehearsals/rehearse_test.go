@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/e2e/internal/labtest"
 	"github.com/etcdrill/etcdrill/scenarios/result"
 	"github.com/etcdrill/etcdrill/scenarios/runs/rehearse"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 )
 
 func TestRehearseAddMember(t *testing.T) {
@@ -177,7 +177,7 @@ func TestRehearseWithData(t *testing.T) {
 		}
 	})
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()})
+	labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now()})
 	// The hardest form of a backup: compressed, and without a checksum like member/snap/db.
 	snapshot, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -209,7 +209,7 @@ func TestRehearseWithUsers(t *testing.T) {
 	t.Parallel()
 	rig, _ := labtest.WithUsers(t, "rehearsed-users")
 	file := filepath.Join(t.TempDir(), "s.db")
-	labtest.MustRun(t, rig, procedure.Snapshot{File: file, Since: time.Now()}, labtest.AsUser(rig, "root", labtest.Password))
+	labtest.MustRun(t, rig, backup.Snapshot{File: file, Since: time.Now()}, labtest.AsUser(rig, "root", labtest.Password))
 	was := labtest.SumOfFile(t, file)
 	out := t.TempDir()
 	for _, c := range []struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/output/describe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -134,7 +134,7 @@ func TestTwinKeepsTheDependenciesOfUnits(t *testing.T) {
 
 	o := twin.Operator(rig, true)
 	defer o.Site.Close()
-	_, err = o.Runner.Do(t.Context(), procedure.Restart{Since: time.Now()})
+	_, err = o.Runner.Do(t.Context(), maintenance.Restart{Since: time.Now()})
 	require.ErrorContains(t, err, "dependent-units")
 
 	text, err := captureOf(t, twin, rig).Marshal()

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -322,7 +322,7 @@ func (b *backends) newest(spec inventory.Host) (key string, err error) {
 }
 
 func sameToken(p plan.Procedure) plan.Procedure {
-	if c, ok := p.(procedure.CreateCluster); ok {
+	if c, ok := p.(lifecycle.CreateCluster); ok {
 		c.Token = "etcd-cluster"
 		return c
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -88,7 +88,7 @@ func startBaseline(ctx context.Context, dir, executable string) (p *baselineClus
 		return p, err
 	}
 	run := engine.Runner{Site: site, Run: "plain", Poll: 50 * time.Millisecond, Journal: journal.JournalFunc(func(journal.Record) error { return nil })}
-	if _, err := run.Do(ctx, procedure.CreateCluster{Token: token, Stamp: plan.Stamp(time.Now())}); err != nil {
+	if _, err := run.Do(ctx, lifecycle.CreateCluster{Token: token, Stamp: plan.Stamp(time.Now())}); err != nil {
 		return p, err
 	}
 	config, err := rig.ClientTLS(keys)

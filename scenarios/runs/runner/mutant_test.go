@@ -20,7 +20,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -112,8 +113,8 @@ func TestWhoWritesAWrongConf(t *testing.T) {
 func TestMutantsOfOneProcedureLeaveOthersAlone(t *testing.T) {
 	m, err := MutantNamed("ca-without-restart")
 	require.NoError(t, err)
-	require.IsNotType(t, procedure.RotateAuthority{}, m.Procedure(procedure.RotateAuthority{Phase: view.Trust}))
-	require.IsType(t, procedure.RotateAuthority{}, m.Procedure(procedure.RotateAuthority{Phase: view.Sign}))
+	require.IsNotType(t, rotation.RotateAuthority{}, m.Procedure(rotation.RotateAuthority{Phase: view.Trust}))
+	require.IsType(t, rotation.RotateAuthority{}, m.Procedure(rotation.RotateAuthority{Phase: view.Sign}))
 	for _, m := range Mutants() {
 		require.True(t, m.bug.Of == "" || scenario.ProcedureOf(m.bug.Of).Steps != nil, "%s is of %s", m.Name, m.bug.Of)
 	}
@@ -122,7 +123,7 @@ func TestMutantsOfOneProcedureLeaveOthersAlone(t *testing.T) {
 func TestMutantsKeepTheTraits(t *testing.T) {
 	m, err := MutantNamed("ignore-clocks")
 	require.NoError(t, err)
-	upgrade := m.Procedure(procedure.Upgrade{Version: "3.7.5"})
-	require.IsNotType(t, procedure.Upgrade{}, upgrade)
+	upgrade := m.Procedure(maintenance.Upgrade{Version: "3.7.5"})
+	require.IsNotType(t, maintenance.Upgrade{}, upgrade)
 	require.Equal(t, "3.7.5", plan.TraitsOf(upgrade).TargetVersion)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestCopiedClusterEqualsACreatedOneAndSharesNothing(t *testing.T) {
@@ -21,7 +21,7 @@ func TestCopiedClusterEqualsACreatedOneAndSharesNothing(t *testing.T) {
 			require.Same(t, machine, g.World.Machines[fake.Hosts[0]])
 			require.Same(t, g.Etcd(), machine.Proc.C)
 
-			g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+			g.Must(membership.AddMember{Host: fake.Hosts[3]})
 			machine.Files[config.ConfPath].Mode = 0
 		})
 	}

@@ -37,7 +37,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -315,13 +315,13 @@ func (op *Operator) Printed(p plan.Procedure, res engine.Result, err error) stri
 func StampNow() string { return plan.Stamp(time.Now()) }
 
 // Create returns a CreateCluster with a new token.
-func (g *Rig) Create() procedure.CreateCluster {
+func (g *Rig) Create() lifecycle.CreateCluster {
 	g.T.Helper()
 	var seed [32]byte
 	seed[0], seed[1] = byte(g.ops), 99
 	token, err := config.NewToken(time.Now(), rand.NewChaCha8(seed))
 	require.NoError(g.T, err)
-	return procedure.CreateCluster{Token: token, Stamp: StampNow()}
+	return lifecycle.CreateCluster{Token: token, Stamp: StampNow()}
 }
 
 // Etcd returns the only running cluster.

@@ -9,7 +9,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -97,8 +102,8 @@ func (g *Rig) Ask(variables string) { g.Beside("group_vars/all.yml", variables+"
 func (g *Rig) AskOf(name, variables string) { g.Beside("host_vars/"+name+".yml", variables+"\n") }
 
 // RollOut returns the procedure that gives the members what the inventory asks for.
-func RollOut() procedure.ReloadConfig {
-	return procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}
+func RollOut() rollout.ReloadConfig {
+	return rollout.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}
 }
 
 func asks(variables string) func(*Rig) { return func(g *Rig) { g.UpWith(); g.Ask(variables) } }
@@ -107,14 +112,14 @@ func rollingOut(g *Rig) func() plan.Procedure { return always(RollOut())(g) }
 
 func remove(host string) func(*Rig) func() plan.Procedure {
 	return func(*Rig) func() plan.Procedure {
-		return func() plan.Procedure { return procedure.RemoveMember{Host: host, Stamp: StampNow()} }
+		return func() plan.Procedure { return membership.RemoveMember{Host: host, Stamp: StampNow()} }
 	}
 }
 
 // grown, shrunk and moved prepare a cluster whose members were changed shortly before.
-func grown(g *Rig) { g.changed(procedure.AddMember{Host: Hosts[3]}) }
+func grown(g *Rig) { g.changed(membership.AddMember{Host: Hosts[3]}) }
 
-func shrunk(g *Rig) { g.changed(procedure.RemoveMember{Host: Hosts[3], Stamp: StampNow()}) }
+func shrunk(g *Rig) { g.changed(membership.RemoveMember{Host: Hosts[3], Stamp: StampNow()}) }
 
 func moved(g *Rig) { g.changed(To(2, 3, 4)) }
 
@@ -139,59 +144,59 @@ func Sweeps() []sweep {
 	return []sweep{
 		{Name: "create 1", Hosts: 1, Prepare: bare, Procedure: func(g *Rig) func() plan.Procedure { return func() plan.Procedure { return g.Create() } }},
 		{Name: "create 3", Hosts: 3, Prepare: bare, Procedure: func(g *Rig) func() plan.Procedure { return func() plan.Procedure { return g.Create() } }},
-		{Name: "add to 1", Hosts: 1, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[1]})},
-		{Name: "add two to 1", Hosts: 1, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[1] + "," + Hosts[2]})},
-		{Name: "add to 3", Hosts: 3, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
-		{Name: "add one whose name is lost", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Swallows = true }, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "add to 1", Hosts: 1, Prepare: up, Procedure: always(membership.AddMember{Host: Hosts[1]})},
+		{Name: "add two to 1", Hosts: 1, Prepare: up, Procedure: always(membership.AddMember{Host: Hosts[1] + "," + Hosts[2]})},
+		{Name: "add to 3", Hosts: 3, Prepare: up, Procedure: always(membership.AddMember{Host: Hosts[3]})},
+		{Name: "add one whose name is lost", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Swallows = true }, Procedure: always(membership.AddMember{Host: Hosts[3]})},
 		{Name: "create 3 and install", Hosts: 3, Prepare: func(g *Rig) { g.Bare(Hosts[:3]...) }, Procedure: func(g *Rig) func() plan.Procedure { return func() plan.Procedure { return g.Create() } }},
-		{Name: "add to 3 and install", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Bare(Hosts[3]) }, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "add to 3 and install", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Bare(Hosts[3]) }, Procedure: always(membership.AddMember{Host: Hosts[3]})},
 		{Name: "remove follower", Hosts: 4, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: remove(Hosts[1])},
 		{Name: "remove leader", Hosts: 4, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: remove(Hosts[1])},
 		{Name: "remove dead", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Machines[Hosts[1]].PowerOff(); time.Sleep(6 * time.Second) }, Procedure: remove(Hosts[1])},
 		{Name: "restart", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			return always(procedure.Restart{Since: time.Now(), Soak: time.Second})(g)
+			return always(maintenance.Restart{Since: time.Now(), Soak: time.Second})(g)
 		}},
 		{Name: "restart 1", Hosts: 1, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			return always(procedure.Restart{Since: time.Now()})(g)
+			return always(maintenance.Restart{Since: time.Now()})(g)
 		}},
-		{Name: "upgrade", Hosts: 3, Prepare: func(g *Rig) { g.Runs("3.6.16"); g.UpWith() }, Procedure: always(procedure.Upgrade{Version: "3.7.3", Soak: time.Second})},
+		{Name: "upgrade", Hosts: 3, Prepare: func(g *Rig) { g.Runs("3.6.16"); g.UpWith() }, Procedure: always(maintenance.Upgrade{Version: "3.7.3", Soak: time.Second})},
 		{Name: "upgrade from a binary", Hosts: 3, Prepare: func(g *Rig) {
 			g.Runs("3.5.35")
 			g.UpWith()
 			g.Write(InventoryText(3, "", g.Binary("3.6.16")))
-		}, Procedure: always(procedure.Upgrade{Version: "3.6.16"})},
-		{Name: "downgrade", Hosts: 3, Prepare: func(g *Rig) { g.Runs("3.7.3"); g.UpWith() }, Procedure: always(procedure.Upgrade{Version: "3.6.16", Down: true})},
-		{Name: "move the leader", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(procedure.MoveLeadership{From: Hosts[1]})},
-		{Name: "move the leader to another", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(procedure.MoveLeadership{To: Hosts[2]})},
-		{Name: "defragment", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Waste(500<<20, Hosts[:3]...) }, Procedure: always(procedure.Defragment{Least: procedure.LeastWin, Soak: time.Second})},
-		{Name: "compact", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Revisions(100) }, Procedure: always(procedure.Compact{Revision: 50})},
+		}, Procedure: always(maintenance.Upgrade{Version: "3.6.16"})},
+		{Name: "downgrade", Hosts: 3, Prepare: func(g *Rig) { g.Runs("3.7.3"); g.UpWith() }, Procedure: always(maintenance.Upgrade{Version: "3.6.16", Down: true})},
+		{Name: "move the leader", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(maintenance.MoveLeadership{From: Hosts[1]})},
+		{Name: "move the leader to another", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(maintenance.MoveLeadership{To: Hosts[2]})},
+		{Name: "defragment", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Waste(500<<20, Hosts[:3]...) }, Procedure: always(maintenance.Defragment{Least: maintenance.LeastWin, Soak: time.Second})},
+		{Name: "compact", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Revisions(100) }, Procedure: always(maintenance.Compact{Revision: 50})},
 		{Name: "disarm", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
 			for _, h := range Hosts[:2] {
 				g.Etcd().Alarms[g.IDOn(h)] = "NOSPACE"
 			}
-		}, Procedure: always(procedure.DisarmAlarm{})},
+		}, Procedure: always(maintenance.DisarmAlarm{})},
 		{Name: "rotate certificates", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			return always(procedure.RotateCerts{Since: time.Now(), Soak: time.Second})(g)
+			return always(rotation.RotateCerts{Since: time.Now(), Soak: time.Second})(g)
 		}},
 		{Name: "renew certificates that have ended", Hosts: 3, Prepare: func(g *Rig) {
 			g.Write(InventoryText(3, "", "        cert_validity: 40d\n"))
 			g.UpWith()
 			time.Sleep(41 * 24 * time.Hour)
 		}, Procedure: func(g *Rig) func() plan.Procedure {
-			return always(procedure.RotateCerts{Since: time.Now()})(g)
+			return always(rotation.RotateCerts{Since: time.Now()})(g)
 		}},
-		{Name: "trust another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3) }, Procedure: always(procedure.RotateAuthority{Phase: view.Trust, Soak: time.Second})},
-		{Name: "sign with another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Phase: view.Sign, Clients: true})},
-		{Name: "retire a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting(); g.Signing() }, Procedure: always(procedure.RotateAuthority{Phase: view.Retire, Stamp: "20260102T150405Z"})},
-		{Name: "abandon a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(procedure.RotateAuthority{Phase: view.Abandon, Stamp: "20260102T150405Z"})},
+		{Name: "trust another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3) }, Procedure: always(rotation.RotateAuthority{Phase: view.Trust, Soak: time.Second})},
+		{Name: "sign with another CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(rotation.RotateAuthority{Phase: view.Sign, Clients: true})},
+		{Name: "retire a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting(); g.Signing() }, Procedure: always(rotation.RotateAuthority{Phase: view.Retire, Stamp: "20260102T150405Z"})},
+		{Name: "abandon a CA", Hosts: 3, Prepare: func(g *Rig) { g.WithCerts(3); g.Trusting() }, Procedure: always(rotation.RotateAuthority{Phase: view.Abandon, Stamp: "20260102T150405Z"})},
 		{Name: "reload and restart", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
 			m := g.World.Machines[Hosts[1]]
 			text := strings.ReplaceAll(string(m.File(config.EnvPath).Content), ",https://10.10.10.13:2379", "")
 			m.Files[config.EnvPath] = &Node{Content: []byte(text), Owner: "root", Group: "root", Mode: 0o644}
 		}, Procedure: func(g *Rig) func() plan.Procedure {
-			return always(procedure.ReloadConfig{Restart: true, Since: time.Now()})(g)
+			return always(rollout.ReloadConfig{Restart: true, Since: time.Now()})(g)
 		}},
 		{Name: "roll out the peer port", Hosts: 3, Prepare: asks("etcd_peer_port: 2180"), Procedure: rollingOut},
 		{Name: "roll out the client port", Hosts: 3, Prepare: func(g *Rig) { g.WithClients(3); g.Ask("etcd_port: 2179") }, Procedure: rollingOut},
@@ -200,29 +205,29 @@ func Sweeps() []sweep {
 		{Name: "roll out a name", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.AskOf(Hosts[1], "etcd_member_name: second") }, Procedure: rollingOut},
 		{Name: "give up an unstarted one", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
-			g.KillAt(procedure.AddMember{Host: Hosts[3]}, "write etcd.conf")
+			g.KillAt(membership.AddMember{Host: Hosts[3]}, "write etcd.conf")
 		}, Procedure: remove(Hosts[3])},
 		{Name: "give up a learner", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
-			g.KillAt(procedure.AddMember{Host: Hosts[3]}, "promote to voter")
+			g.KillAt(membership.AddMember{Host: Hosts[3]}, "promote to voter")
 		}, Procedure: remove(Hosts[3])},
 		{Name: "purge a host", Hosts: 4, Prepare: func(g *Rig) {
 			g.UpWith()
-			g.Must(procedure.RemoveMember{Host: Hosts[3], Stamp: StampNow()})
-		}, Procedure: always(procedure.PurgeHost{Host: Hosts[3]})},
+			g.Must(membership.RemoveMember{Host: Hosts[3], Stamp: StampNow()})
+		}, Procedure: always(lifecycle.PurgeHost{Host: Hosts[3]})},
 		{Name: "add again", Hosts: 4, Prepare: func(g *Rig) {
 			g.UpWith()
-			g.Must(procedure.RemoveMember{Host: Hosts[3], Stamp: StampNow()})
-		}, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+			g.Must(membership.RemoveMember{Host: Hosts[3], Stamp: StampNow()})
+		}, Procedure: always(membership.AddMember{Host: Hosts[3]})},
 		{Name: "environment", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
 			for _, h := range Hosts[:3] {
 				delete(g.World.Machines[h].Files, config.EnvPath)
 			}
-		}, Procedure: always(procedure.InstallClientEnv{})},
-		{Name: "add with clients", Hosts: 3, Prepare: func(g *Rig) { g.WithClients(3) }, Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		}, Procedure: always(auth.InstallClientEnv{})},
+		{Name: "add with clients", Hosts: 3, Prepare: func(g *Rig) { g.WithClients(3) }, Procedure: always(membership.AddMember{Host: Hosts[3]})},
 		{Name: "remove with clients", Hosts: 4, Prepare: func(g *Rig) { g.WithClients(4); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: remove(Hosts[1])},
-		{Name: "reload clients", Hosts: 3, Prepare: func(g *Rig) { g.SpentList() }, Procedure: always(procedure.ReloadConfig{VIPs: true})},
+		{Name: "reload clients", Hosts: 3, Prepare: func(g *Rig) { g.SpentList() }, Procedure: always(rollout.ReloadConfig{VIPs: true})},
 		{Name: "migrate 3 to 3", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[0]); time.Sleep(time.Second) }, Procedure: always(To(4, 5, 6))},
 		{Name: "migrate and keep the leader", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[2]); time.Sleep(time.Second) }, Procedure: always(To(3, 4, 5))},
 		{Name: "migrate 1 to 1", Hosts: 1, Prepare: up, Procedure: always(To(2))},
@@ -240,10 +245,10 @@ func Sweeps() []sweep {
 		{Name: "migrate after a migration", Hosts: 3, Prepare: moved, Procedure: always(To(1, 4, 5))},
 		{Name: "migrate 1 to 3", Hosts: 1, Prepare: up, Procedure: always(To(2, 3, 4))},
 		{Name: "migrate to listed hosts", Hosts: 3, Prepare: listed(5), Procedure: always(To(3, 4, 5))},
-		{Name: "add two listed hosts", Hosts: 3, Prepare: listed(5), Procedure: always(procedure.AddMember{Host: Hosts[3] + "," + Hosts[4]})},
-		{Name: "add after an addition", Hosts: 3, Prepare: grown, Procedure: always(procedure.AddMember{Host: Hosts[4]})},
-		{Name: "add to 2", Hosts: 2, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[2]})},
-		{Name: "add a listed host", Hosts: 3, Prepare: listed(4), Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "add two listed hosts", Hosts: 3, Prepare: listed(5), Procedure: always(membership.AddMember{Host: Hosts[3] + "," + Hosts[4]})},
+		{Name: "add after an addition", Hosts: 3, Prepare: grown, Procedure: always(membership.AddMember{Host: Hosts[4]})},
+		{Name: "add to 2", Hosts: 2, Prepare: up, Procedure: always(membership.AddMember{Host: Hosts[2]})},
+		{Name: "add a listed host", Hosts: 3, Prepare: listed(4), Procedure: always(membership.AddMember{Host: Hosts[3]})},
 		{Name: "remove after an addition", Hosts: 3, Prepare: grown, Procedure: remove(Hosts[1])},
 		{Name: "replace after an addition", Hosts: 3, Prepare: grown, Procedure: always(Replace(2, 5))},
 		{Name: "replace", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(Replace(2, 4))},
@@ -277,22 +282,22 @@ func Sweeps() []sweep {
 		}, Procedure: remove(Hosts[1])},
 		{Name: "restore", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.LoseQuorum() }, Procedure: restoring},
 		{Name: "restore elsewhere, with clients", Hosts: 3, Waive: []string{"unfenced"}, Prepare: func(g *Rig) { g.RestoreElsewhere() }, Procedure: restoring},
-		{Name: "restore on blank hosts", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Must(g.Snapshot()); g.Must(procedure.PurgeCluster{}) }, Procedure: restoring},
+		{Name: "restore on blank hosts", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Must(g.Snapshot()); g.Must(lifecycle.PurgeCluster{}) }, Procedure: restoring},
 		{Name: "snapshot of survivors", Hosts: 5, Waive: LostHosts(Hosts[:3]...), Prepare: func(g *Rig) { g.LoseThreeHosts(); g.FallBehind(Hosts[3], 3); g.KnowsLess(Hosts[4], 2) }, Procedure: func(g *Rig) func() plan.Procedure {
 			began := time.Now()
 			return func() plan.Procedure { return g.Survivors(began) }
 		}},
-		{Name: "stop the cluster", Hosts: 3, Prepare: up, Procedure: always(procedure.StopCluster{})},
+		{Name: "stop the cluster", Hosts: 3, Prepare: up, Procedure: always(lifecycle.StopCluster{})},
 		{Name: "start the cluster", Hosts: 3, Prepare: func(g *Rig) {
-			g.changed(procedure.StopCluster{})
-			g.Must(procedure.StartMember{Hosts: Hosts[:2]}) // as at boot
-		}, Procedure: always(procedure.StartCluster{})},
+			g.changed(lifecycle.StopCluster{})
+			g.Must(maintenance.StartMember{Hosts: Hosts[:2]}) // as at boot
+		}, Procedure: always(lifecycle.StartCluster{})},
 		{Name: "destroy", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			return func() plan.Procedure { return procedure.DestroyCluster{Stamp: StampNow()} }
+			return func() plan.Procedure { return lifecycle.DestroyCluster{Stamp: StampNow()} }
 		}},
-		{Name: "purge", Hosts: 3, Prepare: up, Procedure: always(procedure.PurgeCluster{})},
+		{Name: "purge", Hosts: 3, Prepare: up, Procedure: always(lifecycle.PurgeCluster{})},
 		{Name: "create over 3", Hosts: 3, Prepare: up, Procedure: func(g *Rig) func() plan.Procedure {
-			return g.Rebuilding(func() procedure.CreateCluster {
+			return g.Rebuilding(func() lifecycle.CreateCluster {
 				p := g.Create()
 				p.Clean = &yes
 				return p
@@ -308,10 +313,10 @@ func Sweeps() []sweep {
 
 // Rebuilding returns one createCluster for each run, as the command line builds it: with a new token, and with the
 // interrupted runs in the journals. After a run that has finished it returns the same one, which has nothing to do.
-func (g *Rig) Rebuilding(create func() procedure.CreateCluster) func() plan.Procedure {
+func (g *Rig) Rebuilding(create func() lifecycle.CreateCluster) func() plan.Procedure {
 	var last plan.Procedure
 	return func() plan.Procedure {
-		p, isResumed := procedure.ResumeCreate(create(), g.Operator().Site.StateDir().History(), time.Now())
+		p, isResumed := lifecycle.ResumeCreate(create(), g.Operator().Site.StateDir().History(), time.Now())
 		if isResumed || last == nil {
 			last = p
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -221,8 +221,8 @@ func (g *Rig) LookAtHosts() view.View {
 	return v
 }
 
-func Replace(old, fresh int) procedure.ReplaceMember {
-	return procedure.ReplaceMember{Old: Hosts[old-1], New: Hosts[fresh-1], Stamp: StampNow()}
+func Replace(old, fresh int) membership.ReplaceMember {
+	return membership.ReplaceMember{Old: Hosts[old-1], New: Hosts[fresh-1], Stamp: StampNow()}
 }
 
 // Corrupt gives the member on a host a different hash than the other members.
@@ -290,8 +290,8 @@ func (g *Rig) AsRoot() *Operator {
 }
 
 // To returns a migration to the test hosts with these sequence numbers.
-func To(seqs ...int) procedure.Migrate {
-	p := procedure.Migrate{Stamp: StampNow(), Patient: true}
+func To(seqs ...int) membership.Migrate {
+	p := membership.Migrate{Stamp: StampNow(), Patient: true}
 	for _, s := range seqs {
 		p.Hosts = append(p.Hosts, Hosts[s-1])
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -55,9 +55,9 @@ func (g *Rig) KnowsLess(name string, n uint64) {
 	c.beyond[id] += n
 }
 
-func (g *Rig) Survivors(since time.Time) procedure.Snapshot {
+func (g *Rig) Survivors(since time.Time) backup.Snapshot {
 	_, err := os.Lstat(g.File())
-	return procedure.Snapshot{File: g.File(), Since: since, Survivors: true, Exists: err == nil}
+	return backup.Snapshot{File: g.File(), Since: since, Survivors: true, Exists: err == nil}
 }
 
 // LostHosts returns the waivers that declare the data on the named hosts permanently lost.
@@ -84,8 +84,8 @@ func (g *Rig) LoseThreeHosts() {
 // clone.
 func (g *Rig) File() string { return filepath.Join(g.Dir, "s.db") }
 
-func (g *Rig) Snapshot() procedure.Snapshot {
-	return procedure.Snapshot{File: g.File(), Since: time.Now()}
+func (g *Rig) Snapshot() backup.Snapshot {
+	return backup.Snapshot{File: g.File(), Since: time.Now()}
 }
 
 // LoseQuorum saves a snapshot, advances the revision, and kills two of the three members.
@@ -98,14 +98,14 @@ func (g *Rig) LoseQuorum() {
 	time.Sleep(2 * time.Second)
 }
 
-func (g *Rig) Restore(since time.Time) procedure.Restore {
+func (g *Rig) Restore(since time.Time) backup.Restore {
 	g.T.Helper()
 	g.ops++
 	var seed [32]byte
 	seed[0], seed[1] = byte(g.ops), 98
 	token, err := config.NewRestoreToken(time.Now(), rand.NewChaCha8(seed))
 	require.NoError(g.T, err)
-	p := procedure.Restore{File: g.File(), Since: since, Token: token, Stamp: StampNow()}
+	p := backup.Restore{File: g.File(), Since: since, Token: token, Stamp: StampNow()}
 	if p.Snapshot, err = snapshotfile.ReadSnapshot(p.File); err != nil {
 		p.Problem = err.Error()
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -163,7 +163,7 @@ func (g *Rig) Certs() {
 // RotationPhase runs one phase of a CA rotation.
 func (g *Rig) RotationPhase(s view.CAPhase) {
 	g.T.Helper()
-	g.Must(procedure.RotateAuthority{Phase: s, Clients: s == view.Sign, Stamp: StampNow()})
+	g.Must(rotation.RotateAuthority{Phase: s, Clients: s == view.Sign, Stamp: StampNow()})
 	time.Sleep(15 * time.Second)
 }
 

@@ -14,7 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -95,7 +96,7 @@ func TestCrashLoopDuringRestart(t *testing.T) {
 		since, began := time.Now(), time.Now()
 		g.Lead(fake.Hosts[0])
 		time.Sleep(6 * time.Second)
-		_, err := g.Operator().Do(procedure.Restart{Since: since})
+		_, err := g.Operator().Do(maintenance.Restart{Since: since})
 		var f *guard.CrashLoop
 		require.ErrorAs(g.T, err, &f)
 		require.Equal(g.T, fake.Hosts[1], f.Host)
@@ -103,7 +104,7 @@ func TestCrashLoopDuringRestart(t *testing.T) {
 		require.Less(g.T, time.Since(began), 40*time.Second)
 		g.World.Machines[fake.Hosts[1]].Broken = 0
 		time.Sleep(11 * time.Second)
-		g.Must(procedure.Restart{Since: since})
+		g.Must(maintenance.Restart{Since: since})
 	})
 }
 
@@ -121,12 +122,12 @@ func TestAddAfterFullDisk(t *testing.T) {
 				op.Runner.Journal = journal.JournalFunc(func(journal.Record) error { return plan.ErrInterrupted })
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, plan.ErrInterrupted)
 		g.World.Machines[fake.Hosts[3]].Mkdir("/data/etcd/member/snap", "etcd", "etcd", 0o700)
 		g.World.Machines[fake.Hosts[3]].Mkdir("/data/etcd/member", "etcd", "etcd", 0o700)
 		g.World.Machines[fake.Hosts[3]].Mkdir("/wal/etcd/wal.tmp", "etcd", "etcd", 0o700)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Contains(g.T, g.Roles(), fake.Hosts[3]+" etcd-4 voter")
 	})
 }
@@ -136,7 +137,7 @@ func TestAddAfterFullDisk(t *testing.T) {
 func TestStartDuringAnObservation(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
 		i := slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == fake.Hosts[3] })
@@ -162,7 +163,7 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 				op.Runner.Journal = journal.JournalFunc(func(journal.Record) error { return plan.ErrInterrupted })
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.ErrorIs(g.T, err, plan.ErrInterrupted)
 		require.Contains(g.T, g.Roles(), "learner")
 		deaf := func(is bool) {
@@ -171,7 +172,7 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 			}
 		}
 		deaf(true)
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "peers-reach")
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "peers-reach")
 		g.World.Mu.Lock() // simulate a process that has just started
 		p := g.World.Machines[fake.Hosts[3]].Proc
 		p.Ready, p.Joined = false, time.Now().Add(8*time.Second)
@@ -183,7 +184,7 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 				deaf(false)
 			}
 		}
-		_, err = op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err = op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, g.Roles(), fake.Hosts[3]+" etcd-4 voter")
 	})

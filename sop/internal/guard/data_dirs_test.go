@@ -16,7 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -28,7 +30,7 @@ func TestTakingDownWarnsOfDataInAnotherDirectory(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.LoseQuorum()
-		for _, p := range []plan.Procedure{procedure.DestroyCluster{Stamp: fake.StampNow()}, procedure.PurgeCluster{Since: time.Now()}, g.Create(), g.Restore(time.Now())} {
+		for _, p := range []plan.Procedure{lifecycle.DestroyCluster{Stamp: fake.StampNow()}, lifecycle.PurgeCluster{Since: time.Now()}, g.Create(), g.Restore(time.Now())} {
 			for data, warned := range map[string]bool{"/data/etcd": false, "/srv/etcd": true} {
 				g.Beside("group_vars/etcd.yml", "etcd_data: "+data+"\n")
 				plan, _, err := g.Operator().Runner.Explain(g.T.Context(), p)
@@ -53,7 +55,7 @@ func TestOnlyTheMembersOwnDirectoryIsEmptied(t *testing.T) {
 		g.Refusal(g.Operator(), rebuild, "blank-host")
 
 		g.PutFile(fake.Hosts[1], "/data/etcd/backups/monday", "keep")
-		purge := procedure.PurgeCluster{Since: time.Now()}
+		purge := lifecycle.PurgeCluster{Since: time.Now()}
 		require.Contains(g.T, g.Refusal(g.Operator(), purge, "shared-directory").Found, "backups")
 		g.Waive = []string{"shared-directory"}
 		g.Must(purge)
@@ -61,7 +63,7 @@ func TestOnlyTheMembersOwnDirectoryIsEmptied(t *testing.T) {
 		require.Equal(g.T, "the only copy", g.FileOn(fake.Hosts[0], "/etc/etcd/ca.key"))
 
 		g.Refusal(g.Operator(), g.Create(), "etcd-directory")
-		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		require.Equal(g.T, "17", g.FileOn(fake.Hosts[0], otherFile))
 	})
 }
@@ -84,7 +86,7 @@ func TestStoppedMembersAreFoundInSpiteOfTheInventory(t *testing.T) {
 		v := g.LookAtHosts()
 		require.Contains(g.T, fmt.Sprint(diagnose.LayoutDiffers(v)), "uses /etc/etcd/etcd.conf, and the inventory says etcd_conf: /etc/default/etcd")
 		require.NotContains(g.T, report.ReportOf(v).Text(), "createCluster")
-		g.Must(procedure.StartMember{Hosts: fake.Hosts[:3]})
+		g.Must(maintenance.StartMember{Hosts: fake.Hosts[:3]})
 	})
 }
 
@@ -110,7 +112,7 @@ func TestUnitOfAnotherClusterIsLeftAlone(t *testing.T) {
 		require.NoError(g.T, g.Operator().Site.StateDir().ForgetCluster())
 		g.Beside("group_vars/etcd.yml", "etcd_peer_port: 2480\netcd_data: /data/second\n")
 		g.Waive = []string{"absent-peers"}
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.PurgeCluster{Since: time.Now()}, "inventory-agrees").Hint.String(), "second cluster")
+		require.Contains(g.T, g.Refusal(g.Operator(), lifecycle.PurgeCluster{Since: time.Now()}, "inventory-agrees").Hint.String(), "second cluster")
 	})
 }
 
@@ -119,10 +121,10 @@ func TestFilesOfOtherProgramsAreKept(t *testing.T) {
 		g.UpWith()
 		g.PutFile(fake.Hosts[3], "/etc/app/app.yml", "name: app\n")
 		g.Beside("group_vars/etcd.yml", "etcd_conf: /etc/app/app.yml\n")
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "known-layout")
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "known-layout")
 
 		g.PutFile(fake.Hosts[0], config.PatroniPath, "etcd3:\n  hosts: "+fake.Hosts[0]+":2379\n  key: "+config.ServerKeyPath+"\n")
-		g.Must(procedure.PurgeCluster{Since: time.Now()})
+		g.Must(lifecycle.PurgeCluster{Since: time.Now()})
 		require.NotEmpty(g.T, g.FileOn(fake.Hosts[0], config.ServerKeyPath))
 		require.Empty(g.T, g.FileOn(fake.Hosts[1], config.ServerKeyPath))
 	})
@@ -132,7 +134,7 @@ func TestRestoreAfterDestroyTakesEtcdFromASibling(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Must(g.Snapshot())
-		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 		g.World.Packaged, g.World.Machines[fake.Hosts[2]].Version = "", ""
 		p, _, err := g.Operator().Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 		require.NoError(g.T, err)

@@ -8,7 +8,7 @@ import (
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -36,7 +36,7 @@ func wantsPeerPort(name string) Change {
 // inventoryAllows checks the safeguards that the inventory adds to a plan with one action.
 func inventoryAllows(a plan.Act) plan.Condition {
 	return allHold(func(v view.View) []plan.Safeguard {
-		return guard.WithInventorySafeguards(plan.TraitsOf(procedure.Restart{}), v, planOf(plan.Step{Act: a})).Needs
+		return guard.WithInventorySafeguards(plan.TraitsOf(maintenance.Restart{}), v, planOf(plan.Step{Act: a})).Needs
 	})
 }
 

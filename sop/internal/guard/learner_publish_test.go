@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -39,7 +39,7 @@ func TestPublishedWithinASnapshot(t *testing.T) {
 				g.Etcd().DBSize = tt.size
 				op := g.Operator()
 				began := time.Now()
-				_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+				_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 				require.NoError(g.T, err, op.Transcript())
 				require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 				again := 0
@@ -116,7 +116,7 @@ func TestLearnerThatNeverPublishes(t *testing.T) {
 				op.Runner.Point = nil
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: h})
+		_, err := op.Do(membership.AddMember{Host: h})
 		require.NoError(g.T, err, op.Transcript())
 		require.Nil(g.T, op.Runner.Point, "it was asked")
 	})

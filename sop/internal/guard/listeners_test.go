@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 func TestRestartNeedsListenersThatServe(t *testing.T) {
@@ -30,7 +30,7 @@ func TestRestartNeedsListenersThatServe(t *testing.T) {
 			g.UpWith()
 			time.Sleep(time.Second)
 			g.World.Machines[h].Replace(config.ConfPath, c.old, c.edited)
-			if restart := (procedure.Restart{Since: time.Now()}); c.found == "" {
+			if restart := (maintenance.Restart{Since: time.Now()}); c.found == "" {
 				g.Must(restart)
 			} else {
 				require.Contains(t, g.Refusal(g.Operator(), restart, "settings-readable").Found, c.found)

@@ -19,7 +19,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -28,13 +32,13 @@ import (
 // finding, and must change nothing.
 func TestRefusals(t *testing.T) {
 	testenv.Slow(t)
-	add := func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }
+	add := func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }
 	removeOf := func(i int) func(*fake.Rig) plan.Procedure {
 		return func(*fake.Rig) plan.Procedure {
-			return procedure.RemoveMember{Host: fake.Hosts[i], Stamp: fake.StampNow()}
+			return membership.RemoveMember{Host: fake.Hosts[i], Stamp: fake.StampNow()}
 		}
 	}
-	restart := func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now()} }
+	restart := func(*fake.Rig) plan.Procedure { return maintenance.Restart{Since: time.Now()} }
 	m := func(g *fake.Rig, i int) *fake.Machine { return g.World.Machines[fake.Hosts[i]] }
 	pending := func(start bool) func(g *fake.Rig) {
 		return func(g *fake.Rig) {
@@ -72,7 +76,7 @@ func TestRefusals(t *testing.T) {
 		safeguard string
 		found     string // expected substring of Found
 	}{
-		{"add a member", 3, "", nil, func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[1]} }, "no-member-yet", "the host is already a voter"},
+		{"add a member", 3, "", nil, func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[1]} }, "no-member-yet", "the host is already a voter"},
 		{"add data of another cluster", 3, "", func(g *fake.Rig) {
 			m(g, 3).Mkdir("/data/etcd/member/wal", "etcd", "etcd", 0o700)
 			m(g, 3).Files["/data/etcd/member/wal/0.wal"] = &fake.Node{Content: fake.WALHead(0xabc, 0xdef), Owner: "etcd"}
@@ -94,22 +98,22 @@ func TestRefusals(t *testing.T) {
 		{"remove a living one with one of three dead", 3, "", func(g *fake.Rig) { m(g, 2).Kill() }, removeOf(1), "votes", "1 of 3 voters are down"},
 		{"remove the last", 1, "", nil, removeOf(0), "votes", "this member is the last voter"},
 		{"remove a stranger", 3, "", nil, removeOf(5), "known-host", "not in the inventory and is not a member"},
-		{"remove what is no host", 3, "", nil, func(*fake.Rig) plan.Procedure { return procedure.RemoveMember{Host: "a host"} }, "valid-host", "is not a valid host name"},
-		{"add what is no host", 3, "", nil, func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: "10.10.10.*"} }, "valid-host", "is not a valid host name"},
+		{"remove what is no host", 3, "", nil, func(*fake.Rig) plan.Procedure { return membership.RemoveMember{Host: "a host"} }, "valid-host", "is not a valid host name"},
+		{"add what is no host", 3, "", nil, func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: "10.10.10.*"} }, "valid-host", "is not a valid host name"},
 		{"remove down to two", 3, "", nil, removeOf(1), "spare", "would tolerate no failure"},
 		{"add with a smaller quota", 3, "        etcd_quota_backend_bytes: 2147483648\n", nil, add, "quota", "2147483648"},
-		{"create with a host that could come back", 3, "", func(g *fake.Rig) { g.Must(procedure.PurgeCluster{}); m(g, 2).PowerOff() },
+		{"create with a host that could come back", 3, "", func(g *fake.Rig) { g.Must(lifecycle.PurgeCluster{}); m(g, 2).PowerOff() },
 			func(g *fake.Rig) plan.Procedure { return g.Create() }, "unreachable", "cannot be reached"},
 		{"destroy with a host that could come back", 3, "", func(g *fake.Rig) { m(g, 2).PowerOff() },
-			func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "unreachable", "cannot be reached"},
+			func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "unreachable", "cannot be reached"},
 		{"purge with a host that could come back", 3, "", func(g *fake.Rig) { m(g, 2).PowerOff() },
-			func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} }, "unreachable", "cannot be reached"},
-		{"destroy when no host can be looked at", 3, "", allOff, func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "unreachable", "cannot be reached"},
-		{"purge when no host can be looked at", 3, "", allOff, func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} }, "unreachable", "cannot be reached"},
-		{"destroy again with a host that could come back", 3, "", func(g *fake.Rig) { g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()}); m(g, 2).PowerOff() },
-			func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "unreachable", "cannot be reached"},
-		{"purge again with a host that could come back", 3, "", func(g *fake.Rig) { g.Must(procedure.PurgeCluster{}); m(g, 2).PowerOff() },
-			func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} }, "unreachable", "cannot be reached"},
+			func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} }, "unreachable", "cannot be reached"},
+		{"destroy when no host can be looked at", 3, "", allOff, func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "unreachable", "cannot be reached"},
+		{"purge when no host can be looked at", 3, "", allOff, func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} }, "unreachable", "cannot be reached"},
+		{"destroy again with a host that could come back", 3, "", func(g *fake.Rig) { g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()}); m(g, 2).PowerOff() },
+			func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "unreachable", "cannot be reached"},
+		{"purge again with a host that could come back", 3, "", func(g *fake.Rig) { g.Must(lifecycle.PurgeCluster{}); m(g, 2).PowerOff() },
+			func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} }, "unreachable", "cannot be reached"},
 		{"add with a member's host unreachable", 3, "", func(g *fake.Rig) { m(g, 2).Reach = false }, add, "references-reachable", "cannot be reached"},
 		{"add under an alarm", 3, "", func(g *fake.Rig) { c := g.Etcd(); c.Alarms[c.Leader] = "NOSPACE" }, add, "no-alarm", "NOSPACE"},
 		{"remove under an alarm", 4, "", func(g *fake.Rig) { c := g.Etcd(); c.Alarms[c.Leader] = "CORRUPT" }, removeOf(1), "no-alarm", "CORRUPT"},
@@ -144,10 +148,10 @@ func TestRefusals(t *testing.T) {
 		}, add, "remembered-cluster", "the ID recorded for this inventory is 1234"},
 		{"destroy another cluster than before", 3, "", func(g *fake.Rig) {
 			require.NoError(g.T, os.WriteFile(g.Dir+"/.etcdrill/cluster-id.etcd", []byte("1234\n"), 0o600))
-		}, func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "remembered-cluster", "the ID recorded for this inventory is 1234"},
+		}, func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "remembered-cluster", "the ID recorded for this inventory is 1234"},
 		{"destroy two clusters at once", 3, "", func(g *fake.Rig) {
 			g.Lie(fake.Hosts[2], func(r *pb.StatusResponse) { r.Header.ClusterId = 0xbad })
-		}, func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "one-cluster", "bad"},
+		}, func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "one-cluster", "bad"},
 		{"no quorum", 3, "", func(g *fake.Rig) { m(g, 1).Kill(); m(g, 2).Kill(); time.Sleep(3 * time.Second) }, add, "quorum", "1 of 3 voters answer"},
 		{"nobody answers", 3, "", func(g *fake.Rig) { m(g, 0).Kill(); m(g, 1).Kill(); m(g, 2).Kill() }, add, "quorum", "no etcd member"},
 		{"remove, nobody answers", 3, "", func(g *fake.Rig) { m(g, 0).Kill(); m(g, 1).Kill(); m(g, 2).Kill() }, removeOf(1), "quorum", "no etcd member"},
@@ -180,14 +184,14 @@ func TestRefusals(t *testing.T) {
 		{"remove a member of kubeadm", 3, "", kubeadm(1), removeOf(1), "no-kubeadm", "kubeadm"},
 		{"restart members of kubeadm", 3, "", kubeadm(1), restart, "no-kubeadm", "kubeadm"},
 		{"destroy with a safeguard that is misspelt", 3, "        etcd_safegaurd: true\n", nil,
-			func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "inventory-sound", "did you mean etcd_safeguard?"},
+			func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "inventory-sound", "did you mean etcd_safeguard?"},
 		{"destroy with a safeguard beside the inventory", 3, "", func(g *fake.Rig) {
 			require.NoError(g.T, os.Mkdir(g.Dir+"/group_vars", 0o700))
 			require.NoError(g.T, os.WriteFile(g.Dir+"/group_vars/etcd.yml", []byte("etcd_safeguard: true\n"), 0o600))
-		}, func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "etcd_safeguard", "etcd_safeguard is true"},
-		{"destroy members of kubeadm", 3, "", kubeadm(1), func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "no-kubeadm", "kubeadm"},
-		{"purge members of kubeadm", 3, "", kubeadm(1), func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} }, "no-kubeadm", "kubeadm"},
-		{"purge a host of kubeadm", 3, "", kubeadm(4), func(*fake.Rig) plan.Procedure { return procedure.PurgeHost{Host: fake.Hosts[4]} }, "no-kubeadm", "kubeadm"},
+		}, func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "etcd_safeguard", "etcd_safeguard is true"},
+		{"destroy members of kubeadm", 3, "", kubeadm(1), func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "no-kubeadm", "kubeadm"},
+		{"purge members of kubeadm", 3, "", kubeadm(1), func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} }, "no-kubeadm", "kubeadm"},
+		{"purge a host of kubeadm", 3, "", kubeadm(4), func(*fake.Rig) plan.Procedure { return lifecycle.PurgeHost{Host: fake.Hosts[4]} }, "no-kubeadm", "kubeadm"},
 		{"two minors", 3, "", func(g *fake.Rig) { m(g, 1).Is("3.6.16") }, add, "versions", "3.6.16"},
 		{"a newcomer of another minor", 3, "", func(g *fake.Rig) { m(g, 3).Version = "3.6.16" }, add, "newcomer-version", "3.6.16"},
 		{"a newcomer that is to have another minor", 3, "        etcd_version: 3.6.16\n", nil, add, "newcomer-version", "etcd_version requires 3.6.16, but the members run 3.7.3"},
@@ -215,12 +219,12 @@ func TestRefusals(t *testing.T) {
 			require.NoError(g.T, pki.DirAt(g.Dir+"/files/pki").Save(ca))
 		}, add, "ca", "does not trust the CA in files/pki"},
 		{"a number that was another's", 4, "", func(g *fake.Rig) {
-			g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+			g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 			g.Write(strings.Replace(fake.InventoryText(4, "", ""), fake.Hosts[3], fake.Hosts[4], 1))
-		}, func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[4]} }, "certificate-name", "would be named etcd-4, but " +
+		}, func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[4]} }, "certificate-name", "would be named etcd-4, but " +
 			"files/pki/etcd/etcd-4.crt already exists: it is for another host: " + fake.Hosts[3]},
 		{"create with a number that was another's", 1, "", func(g *fake.Rig) {
-			g.Must(procedure.PurgeCluster{})
+			g.Must(lifecycle.PurgeCluster{})
 			g.Write(strings.Replace(g.Read(), fake.Hosts[0], fake.Hosts[1], 1))
 		}, func(g *fake.Rig) plan.Procedure { return g.Create() }, "certificate-name", "etcd-1.crt already exists: it is for another host: " + fake.Hosts[0]},
 		{"auth is on", 3, "", func(g *fake.Rig) { g.Etcd().Auth = true }, add, "auth", "user name is empty"},
@@ -232,28 +236,28 @@ func TestRefusals(t *testing.T) {
 		}, add, "voters-keep-up", "entries behind the leader"},
 		{"restart what cannot be reached", 3, "", func(g *fake.Rig) { m(g, 1).Reach = false }, restart, "reachable", "cannot be reached"},
 		{"destroy more than the inventory has", 3, "", func(g *fake.Rig) { g.Write(fake.InventoryText(2, "", "")) },
-			func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} }, "inventory-agrees", fake.Hosts[2]},
+			func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} }, "inventory-agrees", fake.Hosts[2]},
 		{"purge two clusters", 3, "", func(g *fake.Rig) {
 			g.Lie(fake.Hosts[2], func(r *pb.StatusResponse) { r.Header.ClusterId = 0xbad })
-		}, func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} }, "one-cluster", "cluster ID mismatch"},
+		}, func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} }, "one-cluster", "cluster ID mismatch"},
 		{"add where etcd is to be installed, with one of five dead", 5, "", func(g *fake.Rig) { m(g, 4).Kill(); m(g, 5).Version = "" },
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[5]} }, "voters-answer", "does not answer"},
-		{"create without room for the log", 1, "", func(g *fake.Rig) { g.Must(procedure.PurgeCluster{}); m(g, 0).Free = 100 << 20 },
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[5]} }, "voters-answer", "does not answer"},
+		{"create without room for the log", 1, "", func(g *fake.Rig) { g.Must(lifecycle.PurgeCluster{}); m(g, 0).Free = 100 << 20 },
 			func(g *fake.Rig) plan.Procedure { return g.Create() }, "disk", "100.0 MiB are free for /data/etcd"},
-		{"create where a port is taken", 1, "", func(g *fake.Rig) { g.Must(procedure.PurgeCluster{}); m(g, 0).Listeners[2380] = "consul" },
+		{"create where a port is taken", 1, "", func(g *fake.Rig) { g.Must(lifecycle.PurgeCluster{}); m(g, 0).Listeners[2380] = "consul" },
 			func(g *fake.Rig) plan.Procedure { return g.Create() }, "ports-free", "consul"},
-		{"reload what is no reference", 3, "", nil, func(*fake.Rig) plan.Procedure { return procedure.ReloadConfig{Only: []string{"10.9.9.9"}} }, "known-reference", "10.9.9.9"},
-		{"purge a member's host", 3, "", nil, func(*fake.Rig) plan.Procedure { return procedure.PurgeHost{Host: fake.Hosts[1]} }, "no-member", "the host runs member"},
-		{"purge an unreachable host", 3, "", func(g *fake.Rig) { m(g, 4).PowerOff() }, func(*fake.Rig) plan.Procedure { return procedure.PurgeHost{Host: fake.Hosts[4]} }, "reachable", "cannot be reached"},
+		{"reload what is no reference", 3, "", nil, func(*fake.Rig) plan.Procedure { return rollout.ReloadConfig{Only: []string{"10.9.9.9"}} }, "known-reference", "10.9.9.9"},
+		{"purge a member's host", 3, "", nil, func(*fake.Rig) plan.Procedure { return lifecycle.PurgeHost{Host: fake.Hosts[1]} }, "no-member", "the host runs member"},
+		{"purge an unreachable host", 3, "", func(g *fake.Rig) { m(g, 4).PowerOff() }, func(*fake.Rig) plan.Procedure { return lifecycle.PurgeHost{Host: fake.Hosts[4]} }, "reachable", "cannot be reached"},
 		{"purge a host when nobody answers", 3, "", func(g *fake.Rig) { m(g, 0).Kill(); m(g, 1).Kill(); m(g, 2).Kill() },
-			func(*fake.Rig) plan.Procedure { return procedure.PurgeHost{Host: fake.Hosts[1]} }, "no-member", "no member answers"},
-		{"snapshot when nobody answers", 1, "", func(g *fake.Rig) { m(g, 0).Kill() }, func(g *fake.Rig) plan.Procedure { return procedure.Snapshot{File: g.Dir + "/x.db"} }, "voters-answer", "no voter answers"},
+			func(*fake.Rig) plan.Procedure { return lifecycle.PurgeHost{Host: fake.Hosts[1]} }, "no-member", "no member answers"},
+		{"snapshot when nobody answers", 1, "", func(g *fake.Rig) { m(g, 0).Kill() }, func(g *fake.Rig) plan.Procedure { return backup.Snapshot{File: g.Dir + "/x.db"} }, "voters-answer", "no voter answers"},
 		{"create without a CA on hosts that have one", 1, "", func(g *fake.Rig) {
-			g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+			g.Must(lifecycle.DestroyCluster{Stamp: fake.StampNow()})
 			require.NoError(g.T, os.RemoveAll(g.Dir+"/files"))
 		}, func(g *fake.Rig) plan.Procedure { return g.Create() }, "ca", "there is no CA"},
 		{"create without etcd, from an archive", 1, "", func(g *fake.Rig) {
-			g.Must(procedure.PurgeCluster{})
+			g.Must(lifecycle.PurgeCluster{})
 			m(g, 0).Version = ""
 			require.NoError(g.T, os.WriteFile(g.Dir+"/etcd.tar.gz", []byte("\x1f\x8b and more"), 0o600))
 			g.Write(fake.InventoryText(1, "", "        etcd_binary_from: etcd.tar.gz\n        etcd_binary_sha256: "+strings.Repeat("0", 64)+"\n"))
@@ -307,14 +311,14 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 		never     string // a change that must not be sent
 	}{
 		{"a voter dies while another is about to restart", 3, false, 0, nil, after("restart etcd", fake.Hosts[1], func(g *fake.Rig) { go m(g, 0).Kill() }),
-			func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "votes", "systemctl restart etcd.service on " + fake.Hosts[2]},
+			func(*fake.Rig) plan.Procedure { return maintenance.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "votes", "systemctl restart etcd.service on " + fake.Hosts[2]},
 		{"one of five dies while another is about to restart", 5, false, 0, nil, after("restart etcd", fake.Hosts[1], func(g *fake.Rig) { go m(g, 4).Kill() }),
-			func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "voters-answer", "systemctl restart etcd.service on " + fake.Hosts[2]},
+			func(*fake.Rig) plan.Procedure { return maintenance.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "voters-answer", "systemctl restart etcd.service on " + fake.Hosts[2]},
 		{"voters do not reach the newcomer", 3, false, 0, nil, after("add as learner", "", func(g *fake.Rig) { m(g, 0).Unresponsive[fake.Hosts[3]+":2380"] = true }),
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "peers-reach", "promote at"},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "peers-reach", "promote at"},
 		{"the leadership comes back", 4, false, 1, nil, after("transfer the leadership", "", func(g *fake.Rig) { g.Lead(fake.Hosts[1]) }),
 			func(*fake.Rig) plan.Procedure {
-				return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+				return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 			}, "leader-handed-over", "remove at"},
 		{"nobody can take the leadership", 4, false, 1, func(g *fake.Rig) {
 			c := g.Etcd()
@@ -327,39 +331,39 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 				return fake.Fault{}
 			}
 		}, nil, func(*fake.Rig) plan.Procedure {
-			return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+			return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 		}, "heir", "move at"},
 		{"the host is another cluster's now", 4, false, 0, func(g *fake.Rig) { m(g, 1).Kill(); foreign(g, 1) }, nil,
 			func(*fake.Rig) plan.Procedure {
-				return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+				return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 			}, "own-data", "set aside /data/etcd on " + fake.Hosts[1]},
 		{"the host runs another cluster's etcd, on other data", 4, false, 0, func(g *fake.Rig) {
 			m(g, 1).Kill()
 			require.NoError(g.T, m(g, 1).Do(host.Delete{Path: "/data/etcd"}))
 			m(g, 1).Proc = &fake.Process{M: m(g, 1), Pid: 4711, Since: time.Now(), Version: "3.7.3", Booted: true, Ready: true} // it rejects certificates from our CA
 		}, nil, func(*fake.Rig) plan.Procedure {
-			return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+			return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 		}, "own-data", "etcd.service on " + fake.Hosts[1]},
 		{"another etcd runs on the data", 4, false, 0, func(g *fake.Rig) { m(g, 1).Listeners[2379] = "etcd" }, nil,
 			func(*fake.Rig) plan.Procedure {
-				return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+				return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 			}, "stopped", "set aside /data/etcd on " + fake.Hosts[1]},
 		{"foreign data comes up before the start", 3, true, 0, nil, after("write etcd.conf", fake.Hosts[2], func(g *fake.Rig) { foreign(g, 2) }),
 			func(g *fake.Rig) plan.Procedure { return g.Create() }, "blank-host", "systemctl start etcd.service on " + fake.Hosts[2]},
 		{"a proxy in a drop-in", 3, false, 0, func(g *fake.Rig) { m(g, 3).Env = []string{"HTTPS_PROXY=http://proxy:3128"} }, nil,
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "no-proxy", "systemctl start etcd.service on " + fake.Hosts[3]},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "no-proxy", "systemctl start etcd.service on " + fake.Hosts[3]},
 		{"a proxy in a drop-in of a founder", 3, true, 0, func(g *fake.Rig) { m(g, 2).Env = []string{"HTTPS_PROXY=http://proxy:3128"} }, nil,
 			func(g *fake.Rig) plan.Procedure { return g.Create() }, "no-proxy", "systemctl start etcd.service on " + fake.Hosts[2]},
 		{"an alarm before the promotion", 3, false, 0, nil, after("wait until the member answers", fake.Hosts[3], func(g *fake.Rig) { c := g.Etcd(); c.Alarms[c.Leader] = "CORRUPT" }),
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "no-alarm", "promote at"},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "no-alarm", "promote at"},
 		{"the quota fills before the promotion", 3, false, 0, nil, after("wait until the member answers", fake.Hosts[3], func(g *fake.Rig) { g.Etcd().DBSize = 7 << 30 }),
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "quota-headroom", "promote at"},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "quota-headroom", "promote at"},
 		{"the quota fills before anybody is announced", 3, false, 0, func(g *fake.Rig) { m(g, 3).Version = "" }, after("save a snapshot", "", func(g *fake.Rig) { g.Etcd().DBSize = 7 << 30 }),
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "quota-headroom", "add at"},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "quota-headroom", "add at"},
 		{"a voter dies before the promotion", 3, false, 0, nil, after("wait until the member answers", fake.Hosts[3], func(g *fake.Rig) { m(g, 1).Kill() }),
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "voters-answer", "promote at"},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "voters-answer", "promote at"},
 		{"the newcomer loses etcd's user", 3, false, 0, func(g *fake.Rig) { m(g, 3).Version = "" }, after("save a snapshot", "", func(g *fake.Rig) { delete(m(g, 3).Users, "etcd") }),
-			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "etcd-user", "add at"},
+			func(*fake.Rig) plan.Procedure { return membership.AddMember{Host: fake.Hosts[3]} }, "etcd-user", "add at"},
 		{"restored data is lost before its member starts", 3, false, 0, (*fake.Rig).LoseQuorum, after("write etcd.conf", fake.Hosts[2], func(g *fake.Rig) {
 			require.NoError(g.T, m(g, 0).Do(host.Delete{Path: "/data/etcd"}))
 		}), func(g *fake.Rig) plan.Procedure { return g.Restore(time.Now()) }, "restored", "systemctl start etcd.service on " + fake.Hosts[0]},
@@ -368,7 +372,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 			_, err := c.AddLearner(c.Leader, "https://"+fake.Hosts[5]+":2380", time.Now())
 			require.NoError(g.T, err)
 		}), func(*fake.Rig) plan.Procedure {
-			return procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
+			return membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}
 		}, "nothing-pending", "remove at"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -417,7 +421,7 @@ func TestPendingHostGoesOn(t *testing.T) {
 		c := g.Etcd()
 		_, err := c.AddLearner(c.Leader, "https://"+fake.Hosts[3]+":2380", time.Now())
 		require.NoError(g.T, err)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 	})
 }
@@ -433,8 +437,8 @@ func TestPendingVoterGoesOn(t *testing.T) {
 			e, err := c.AddLearner(c.Leader, "https://"+fake.Hosts[3]+":2380", time.Now())
 			require.NoError(g.T, err)
 			e.Learner = false
-			p := procedure.AddMember{Host: fake.Hosts[3]}
-			require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[4]}, "nothing-pending").Hint.String(), p.String())
+			p := membership.AddMember{Host: fake.Hosts[3]}
+			require.Contains(g.T, g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[4]}, "nothing-pending").Hint.String(), p.String())
 			g.Must(p)
 			require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 			g.ReferencesName(1, 2, 3, 4)
@@ -451,11 +455,11 @@ func TestWaivers(t *testing.T) {
 		g.World.Machines[fake.Hosts[1]].Is("3.6.16")
 		op := g.Operator()
 		op.Runner.Waive = []string{"clocks"}
-		g.Refusal(op, procedure.AddMember{Host: fake.Hosts[3]}, "versions")
+		g.Refusal(op, membership.AddMember{Host: fake.Hosts[3]}, "versions")
 		op = g.Operator()
 		op.Runner.Waive = []string{"clocks", "versions", "newcomer-version"}
 		// The newcomer-version safeguard has no Risk, so it cannot be waived.
-		g.Refusal(op, procedure.AddMember{Host: fake.Hosts[3]}, "newcomer-version")
+		g.Refusal(op, membership.AddMember{Host: fake.Hosts[3]}, "newcomer-version")
 	})
 }
 
@@ -466,9 +470,9 @@ func TestWaiverOfOneHost(t *testing.T) {
 		ail func(m *fake.Machine)
 		p   plan.Procedure
 	}{
-		"unreachable":   {(*fake.Machine).PowerOff, procedure.DestroyCluster{Stamp: "20260102T150405Z"}},
-		"voters-answer": {(*fake.Machine).Kill, procedure.Restart{Soak: plan.Soak}},
-		"clocks":        {func(m *fake.Machine) { m.Skew = 3 * time.Second }, procedure.AddMember{Host: fake.Hosts[5]}},
+		"unreachable":   {(*fake.Machine).PowerOff, lifecycle.DestroyCluster{Stamp: "20260102T150405Z"}},
+		"voters-answer": {(*fake.Machine).Kill, maintenance.Restart{Soak: plan.Soak}},
+		"clocks":        {func(m *fake.Machine) { m.Skew = 3 * time.Second }, membership.AddMember{Host: fake.Hosts[5]}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 5, func(g *fake.Rig) {
@@ -528,10 +532,10 @@ func TestSafeguardTable(t *testing.T) {
 	}
 	destroy := func(clean, safeguard *bool) func(g *fake.Rig) plan.Procedure {
 		return func(*fake.Rig) plan.Procedure {
-			return procedure.DestroyCluster{Clean: clean, Safeguard: safeguard, Stamp: fake.StampNow()}
+			return lifecycle.DestroyCluster{Clean: clean, Safeguard: safeguard, Stamp: fake.StampNow()}
 		}
 	}
-	purge := func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} }
+	purge := func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} }
 	const (
 		protect = "        etcd_safeguard: true\n"
 		keep    = "        etcd_clean: false\n"
@@ -654,8 +658,8 @@ func TestSafeguardDoesNotClaimEtcdOnAnUnreachableHost(t *testing.T) {
 func TestUnreachableHostStopsAll(t *testing.T) {
 	for name, p := range map[string]func(g *fake.Rig) plan.Procedure{
 		"create":  func(g *fake.Rig) plan.Procedure { return g.Create() },
-		"destroy": func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} },
-		"purge":   func(*fake.Rig) plan.Procedure { return procedure.PurgeCluster{} },
+		"destroy": func(*fake.Rig) plan.Procedure { return lifecycle.DestroyCluster{Stamp: fake.StampNow()} },
+		"purge":   func(*fake.Rig) plan.Procedure { return lifecycle.PurgeCluster{} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
@@ -684,7 +688,7 @@ func TestCertificatesThatEnd(t *testing.T) {
 		g.UpWith()
 		time.Sleep(19*365*24*time.Hour + 350*24*time.Hour) // the validity is 20 years
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "certificates", r.Safeguard)
@@ -705,13 +709,13 @@ func TestAnotherClusterFromNowOn(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		require.NoError(g.T, os.WriteFile(g.Dir+"/.etcdrill/cluster-id.etcd", []byte("1234\n"), 0o600))
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "remembered-cluster")
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "remembered-cluster")
 		op := g.Operator()
 		op.Runner.Waive = []string{"remembered-cluster"}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		g.Settle()
-		g.Must(procedure.AddMember{Host: fake.Hosts[4]})
+		g.Must(membership.AddMember{Host: fake.Hosts[4]})
 	})
 }
 
@@ -719,7 +723,7 @@ func TestAnotherClusterFromNowOn(t *testing.T) {
 func TestSecondCA(t *testing.T) {
 	fake.InFakeTime(t, 1, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.PurgeCluster{})
+		g.Must(lifecycle.PurgeCluster{})
 		ca, err := os.ReadFile(g.Dir + "/files/pki/ca/ca.crt")
 		require.NoError(t, err)
 		g.World.Machines[fake.Hosts[0]].Lay(config.InfraCAPath, "root", "root", 0o644, string(ca))
@@ -740,7 +744,7 @@ func TestLikelyMistakes(t *testing.T) {
 		said := strings.Join(g.Must(g.Create()).Plan.WarningTexts(), "\n")
 		require.Contains(t, said, "pigsty.yml:10: etcd_port 12379 is set only on group etcd, so PostgreSQL and infra hosts would connect to port 2379 (set it in all.vars)")
 		require.Contains(t, said, "2 members: they tolerate no failure")
-		require.NotContains(t, strings.Join(g.Must(procedure.Restart{Since: time.Now()}).Plan.WarningTexts(), "\n"), "etcd_port")
+		require.NotContains(t, strings.Join(g.Must(maintenance.Restart{Since: time.Now()}).Plan.WarningTexts(), "\n"), "etcd_port")
 	})
 }
 
@@ -752,7 +756,7 @@ func TestHints(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			g.Lead(fake.Hosts[0])
-			for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.Restart{Since: time.Now()}} {
+			for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, maintenance.Restart{Since: time.Now()}} {
 				op := g.Reaching(fake.Hosts[0], fake.Hosts[1])
 				_, err := op.Do(p)
 				var r *plan.Refusal
@@ -769,7 +773,7 @@ func TestHints(t *testing.T) {
 				g.World.Machines[h].Kill()
 			}
 			time.Sleep(2 * time.Second)
-			for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[1]}, fake.To(4, 5, 6)} {
+			for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[1]}, fake.To(4, 5, 6)} {
 				require.Contains(g.T, g.Refusal(g.Operator(), p, "quorum").Hint.String(), "systemctl enable --now", p)
 			}
 		})
@@ -790,8 +794,8 @@ func TestHints(t *testing.T) {
 			g.UpWith()
 			g.Etcd().DBSize = 7 << 30
 			g.Waste(2<<30, fake.Hosts[:3]...)
-			require.Contains(g.T, g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "quota-headroom").Hint.String(), "defrag")
-			g.Must(procedure.Defragment{})
+			require.Contains(g.T, g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "quota-headroom").Hint.String(), "defrag")
+			g.Must(maintenance.Defragment{})
 			require.Len(g.T, g.Did("defrag"), 3)
 		})
 	})
@@ -799,14 +803,14 @@ func TestHints(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.Runs("3.6.16")
 			g.UpWith()
-			g.KillAtNth(procedure.Upgrade{Version: "3.5.16", Down: true}, "restart etcd", 2)
-			r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "patch-level")
+			g.KillAtNth(maintenance.Upgrade{Version: "3.5.16", Down: true}, "restart etcd", 2)
+			r := g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.16"}, "patch-level")
 			require.Equal(g.T, "first: upgrade 3.5.37 -downgrade", r.Hint.String())
-			r = g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13", Down: true}, "not-newer")
+			r = g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.13", Down: true}, "not-newer")
 			require.Contains(g.T, r.Found, "the oldest member runs 3.5.16")
-			require.Equal(g.T, "first: upgrade 3.6.16", g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13"}, "not-older").Hint.String())
-			g.Must(procedure.Upgrade{Version: "3.5.35", Down: true})
-			g.Must(procedure.Upgrade{Version: "3.6.16"})
+			require.Equal(g.T, "first: upgrade 3.6.16", g.Refusal(g.Operator(), maintenance.Upgrade{Version: "3.6.13"}, "not-older").Hint.String())
+			g.Must(maintenance.Upgrade{Version: "3.5.35", Down: true})
+			g.Must(maintenance.Upgrade{Version: "3.6.16"})
 			require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
 		})
 	})

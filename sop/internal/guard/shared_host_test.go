@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -38,7 +38,7 @@ func TestUpgradeOnASharedHost(t *testing.T) {
 				witness.Link("/bin", "/usr/bin")
 				witness.Link(link, config.BinaryPath)
 				witness.AddOtherMember(row.binary)
-				upgrade := procedure.Upgrade{Version: "3.7.3"}
+				upgrade := maintenance.Upgrade{Version: "3.7.3"}
 				if !row.isRefused {
 					g.Must(upgrade)
 					return

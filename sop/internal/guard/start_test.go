@@ -17,7 +17,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -43,7 +46,7 @@ func TestDangerousSettingIsFoundInEverySource(t *testing.T) {
 				}
 				op := g.Operator()
 				op.Runner.Waive = []string{"safe-settings", "settings-readable"}
-				r := g.Refusal(op, procedure.Restart{Since: time.Now()}, "safe-settings")
+				r := g.Refusal(op, maintenance.Restart{Since: time.Now()}, "safe-settings")
 				require.Equal(g.T, fake.Hosts[2], r.Host)
 				require.Contains(g.T, r.Found, source)
 			})
@@ -67,15 +70,15 @@ func TestNoProcedureStartsWithADangerousSetting(t *testing.T) {
 		g.UpWith()
 		g.AddSettings("force-new-cluster: true", fake.Hosts[0])
 		for _, p := range []plan.Procedure{
-			procedure.Restart{Since: time.Now()}, procedure.ReloadConfig{Restart: true, Since: time.Now()}, procedure.Upgrade{Version: "3.7.3"}, restartByHand{time.Now()},
-			procedure.RotateAuthority{Phase: "trust", Stamp: fake.StampNow()},
+			maintenance.Restart{Since: time.Now()}, rollout.ReloadConfig{Restart: true, Since: time.Now()}, maintenance.Upgrade{Version: "3.7.3"}, restartByHand{time.Now()},
+			rotation.RotateAuthority{Phase: "trust", Stamp: fake.StampNow()},
 		} {
 			g.Refusal(g.Operator(), p, "safe-settings")
 		}
 	})
 	for _, p := range []func(*fake.Rig) plan.Procedure{
 		func(g *fake.Rig) plan.Procedure { return g.Create() },
-		func(g *fake.Rig) plan.Procedure { g.UpWith(); return procedure.AddMember{Host: fake.Hosts[3]} },
+		func(g *fake.Rig) plan.Procedure { g.UpWith(); return membership.AddMember{Host: fake.Hosts[3]} },
 	} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			p := p(g)
@@ -98,7 +101,7 @@ func TestDangerousSettingThatAppearsDuringARun(t *testing.T) {
 				g.AddSettings("force-new-cluster: true", fake.Hosts[2])
 			}
 		}
-		g.Refused(op, procedure.Restart{Since: time.Now()}, "safe-settings")
+		g.Refused(op, maintenance.Restart{Since: time.Now()}, "safe-settings")
 		require.Equal(g.T, pid, g.World.Machines[fake.Hosts[2]].Proc.Pid)
 	})
 }
@@ -114,11 +117,11 @@ func TestWaivableSettings(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
 			change(g)
-			g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, safeguard)
+			g.Refusal(g.Operator(), maintenance.Restart{Since: time.Now()}, safeguard)
 			g.Waive = []string{safeguard + ":" + fake.Hosts[1]}
-			g.Must(procedure.Restart{Since: time.Now()})
+			g.Must(maintenance.Restart{Since: time.Now()})
 			g.AddSettings("force-new-cluster: true", fake.Hosts[1])
-			g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "safe-settings")
+			g.Refusal(g.Operator(), maintenance.Restart{Since: time.Now()}, "safe-settings")
 		})
 	}
 }
@@ -128,7 +131,7 @@ func TestIgnoredDangerousSettingOnlyWarns(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.PutFile(fake.Hosts[1], fake.TestDropIn, "[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true")
-		res := g.Must(procedure.Restart{Since: time.Now()})
+		res := g.Must(maintenance.Restart{Since: time.Now()})
 		require.True(g.T, slices.ContainsFunc(res.Plan.WarningTexts(), func(w string) bool { return strings.Contains(w, "etcd ignores it") }), "%q", res.Plan.WarningTexts())
 	})
 }
@@ -182,7 +185,7 @@ func TestMemberIsNotRestartedWithoutItsOptionalEnvironmentFile(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.PutFile(fake.Hosts[1], fake.TestDropIn, fake.WithoutFile+"\nEnvironment=ETCD_DATA_DIR=/data/etcd\nEnvironmentFile=-/etc/default/etcd")
-		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "unit-configuration").Found, "without the member's configuration")
+		require.Contains(g.T, g.Refusal(g.Operator(), maintenance.Restart{Since: time.Now()}, "unit-configuration").Found, "without the member's configuration")
 		require.Contains(g.T, report.ReportOf(g.LookAtHosts()).Text(), "/etc/default/etcd does not exist")
 	})
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -63,7 +64,7 @@ func TestOverriddenClients(t *testing.T) {
 				// One of the three members can be removed, because two live endpoints remain.
 				op := g.Operator()
 				op.Runner.Waive = []string{"spare"}
-				_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+				_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 				require.NoError(g.T, err, op.Transcript())
 				require.Equal(g.T, was, m.Text(c.file), "a file that does not count is left alone")
 				require.NotContains(g.T, op.Transcript(), "hush")
@@ -73,7 +74,7 @@ func TestOverriddenClients(t *testing.T) {
 				// Without the variable the file is in effect, and reloadConfig updates it.
 				m.Reloaded = nil
 				require.Contains(g.T, g.LookedAt(), "drift: "+c.file)
-				g.Must(procedure.ReloadConfig{})
+				g.Must(rollout.ReloadConfig{})
 				require.NotEqual(g.T, was, m.Text(c.file))
 			})
 		})
@@ -88,7 +89,7 @@ func TestOverrideIsADebt(t *testing.T) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Reloaded = map[string]host.Unit{config.PatroniUnit: {Env: []string{"PATRONI_ETCD3_HOSTS=10.10.10.11:2379,10.10.10.12:2379"}}}
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()}} {
 			op := g.Operator()
 			op.Runner.Waive = []string{"spare", "references-editable:" + fake.PgHosts[1]}
 			_, err := op.Do(p)
@@ -98,7 +99,7 @@ func TestOverrideIsADebt(t *testing.T) {
 		require.Contains(g.T, found, "pending update: the endpoint lists on "+fake.PgHosts[1])
 		require.Contains(g.T, found, "references-editable: PATRONI_ETCD3_HOSTS in the unit patroni.service on 10.10.10.16 lists 10.10.10.11:2379, 10.10.10.12:2379")
 		m.Reloaded = nil
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.NotContains(g.T, g.LookedAt(), "pending update")
 	})
 }
@@ -114,7 +115,7 @@ func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
 		m.Reloaded = map[string]host.Unit{config.VIPManagerUnit: {EnvFiles: []string{envFile}}}
 		m.Lay(envFile, "root", "root", 0o600, "VIP_DCS_ENDPOINTS="+strings.Join(fake.ClientURLs(2, 3), ","))
 		m.Files[envFile].Since = time.Now()
-		p := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
+		p := membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 		op := g.Operator()
 		op.Runner.Waive = []string{"spare"}
 		r := g.Refusal(op, p, "references-editable")
@@ -144,13 +145,13 @@ func TestOverrideByAnotherEtcd(t *testing.T) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Reloaded = map[string]host.Unit{config.PatroniUnit: {Env: []string{"PATRONI_ETCD3_URL=https://postgres:hush@10.9.9.1:2379"}}}
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "references-editable")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "references-editable")
 		require.Contains(g.T, r.Found, "PATRONI_ETCD3_URL in the unit patroni.service on 10.10.10.16 lists 10.9.9.1:2379")
 		text, err := config.EditPatroni([]byte(m.Text(config.PatroniPath)), []string{"https://10.9.9.2:2379"})
 		require.NoError(g.T, err)
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, string(text))
 		op := g.Operator()
-		_, err = op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err = op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, op.Transcript(), "lists 10.9.9.1:2379 and no member of this cluster")
 		require.Equal(g.T, string(text), m.Text(config.PatroniPath))
@@ -182,11 +183,11 @@ func TestDebtsOfAMigration(t *testing.T) {
 		require.ElementsMatch(g.T, []string{fake.InfraHost, fake.PgHosts[1]}, g.Operator().Site.StateDir().ReadPendingUpdates())
 		require.Contains(g.T, g.LookedAt(), "pending update: the endpoint lists on "+fake.PgHosts[1])
 		m.Reloaded = nil
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Empty(g.T, g.Operator().Site.StateDir().ReadPendingUpdates())
 
 		require.NoError(g.T, os.WriteFile(g.Operator().Site.StateDir().PendingUpdatesPath(), []byte(fake.Hosts[0]+"\n"), 0o600))
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Empty(g.T, g.Operator().Site.StateDir().ReadPendingUpdates())
 	})
 }

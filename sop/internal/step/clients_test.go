@@ -21,7 +21,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -36,7 +39,7 @@ func TestAddMemberWithClients(t *testing.T) {
 		before, from := g.ClientFiles(), len(g.World.Sent)
 		pids := []int{g.World.Machines[fake.PgHosts[0]].VIP.Pid, g.World.Machines[fake.PgHosts[1]].VIP.Pid}
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		g.ClientsName(before, 1, 2, 3, 4)
 		require.Equal(g.T, "victoria", g.World.Machines[fake.InfraHost].File("/infra/targets/etcd/etcd-4.yml").Owner)
@@ -59,8 +62,8 @@ func TestAddMemberWithClients(t *testing.T) {
 		require.Equal(g.T, "promote", strings.Fields(order[0])[0])
 		require.Equal(g.T, []string{"write " + fake.InfraHost, "write " + fake.PgHosts[1], "write " + fake.PgHosts[0], "write " + fake.PgHosts[1], "write " + fake.PgHosts[0]}, order[1:])
 		require.NotContains(g.T, op.Transcript(), "hush")
-		g.NothingToDo(procedure.AddMember{Host: fake.Hosts[3]})
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(membership.AddMember{Host: fake.Hosts[3]})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }
 
@@ -69,7 +72,7 @@ func TestReloadConfigReloadsTheReplicaFirst(t *testing.T) {
 		g.WithClients(3)
 		g.ShortenPatroniLists(fake.PgHosts...)
 		from, op := len(g.World.Sent), g.Operator()
-		g.MustAs(op, procedure.ReloadConfig{})
+		g.MustAs(op, rollout.ReloadConfig{})
 		var order []string
 		for _, s := range g.Acts(from) {
 			if strings.Contains(s, "patroni") {
@@ -90,7 +93,7 @@ func TestRemoveMemberWithClients(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.WithClients(4)
 		before, from := g.ClientFiles(), len(g.World.Sent)
-		p := procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
+		p := membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
 		g.Must(p)
 		g.ClientsName(before, 1, 2, 4)
 		gone := slices.IndexFunc(g.World.Sent, func(s string) bool { return strings.HasPrefix(s, "remove at") })
@@ -103,12 +106,12 @@ func TestRemoveMemberWithClients(t *testing.T) {
 		g.NothingToDo(p)
 		// Remove two more members of vip-manager's running list, so that it must be restarted.
 		// A PostgreSQL host can also run a member.
-		g.Must(procedure.AddMember{Host: fake.PgHosts[0]})
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		g.Must(membership.AddMember{Host: fake.PgHosts[0]})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		from = len(g.World.Sent)
 		op := g.Operator()
 		op.Runner.Waive = []string{"spare"}
-		_, err := op.Do(procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
+		_, err := op.Do(membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, 2, strings.Count(strings.Join(g.World.Sent[from:], "\n"), "restart vip-manager"))
 		require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
@@ -139,7 +142,7 @@ func TestSpentListIsRestarted(t *testing.T) {
 			return fake.Fault{}
 		}
 		from := len(g.World.Sent)
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Equal(g.T, []string{
 			"write /etc/default/vip-manager.yml on " + fake.PgHosts[1], "systemctl restart vip-manager.service on " + fake.PgHosts[1],
 			"write /etc/default/vip-manager.yml on " + fake.PgHosts[0], "systemctl restart vip-manager.service on " + fake.PgHosts[0],
@@ -149,7 +152,7 @@ func TestSpentListIsRestarted(t *testing.T) {
 		for _, h := range fake.PgHosts {
 			require.Equal(g.T, fake.ClientURLs(1, 2, 3), g.World.Machines[h].VIP.List)
 		}
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }
 
@@ -159,15 +162,15 @@ func TestRunningListIsRemembered(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.ClientURLs(1, 2, 3), g.World.Machines[fake.PgHosts[0]].VIP.List)
-		g.NothingToDo(procedure.ReloadConfig{})
-		g.Must(procedure.ReloadConfig{VIPs: true})
+		g.NothingToDo(rollout.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{VIPs: true})
 		for _, h := range fake.PgHosts {
 			require.Equal(g.T, fake.ClientURLs(1, 2, 3, 4), g.World.Machines[h].VIP.List)
 		}
 		require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
-		g.NothingToDo(procedure.ReloadConfig{VIPs: true})
+		g.NothingToDo(rollout.ReloadConfig{VIPs: true})
 	})
 }
 
@@ -177,17 +180,17 @@ func TestUnknownRunningListIsReplaced(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, os.Remove(g.Operator().Site.StateDir().ClientRecordPath()))
-		g.NothingToDo(procedure.ReloadConfig{})
-		p := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
+		g.NothingToDo(rollout.ReloadConfig{})
+		p := membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 		g.Must(p)
 		for _, h := range fake.PgHosts {
 			require.Equal(g.T, fake.ClientURLs(2, 3, 4), g.World.Machines[h].VIP.List)
 		}
 		require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
 		g.NothingToDo(p)
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }
 
@@ -228,17 +231,17 @@ func TestVIPIsPutBack(t *testing.T) {
 				ail(m.VIP, fake.ClientURLs(2)[0])
 				before := g.ClientFiles()
 				op := g.Operator()
-				_, err := op.Do(procedure.ReloadConfig{})
+				_, err := op.Do(rollout.ReloadConfig{})
 				require.ErrorContains(g.T, err, "was rolled back to its old endpoints", op.Transcript())
 				require.Equal(g.T, before[fake.PgHosts[0]+config.VIPManagerPath], g.Content(fake.PgHosts[0], config.VIPManagerPath))
 				require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers(), op.Transcript())
 				require.True(g.T, m.VIP.On)
 				require.Equal(g.T, fake.ClientURLs(1, 2, 3), g.World.Machines[fake.PgHosts[1]].VIP.List, "the other host's is as it should be")
 				ail(m.VIP, "")
-				g.Must(procedure.ReloadConfig{})
+				g.Must(rollout.ReloadConfig{})
 				require.Equal(g.T, fake.ClientURLs(1, 2, 3), m.VIP.List)
 				require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
-				g.NothingToDo(procedure.ReloadConfig{})
+				g.NothingToDo(rollout.ReloadConfig{})
 			})
 		})
 	}
@@ -252,7 +255,7 @@ func TestRetriedVIPRollbackWritesTheOldList(t *testing.T) {
 		m := g.World.Machines[fake.PgHosts[0]]
 		m.VIP.Dies = fake.ClientURLs(2)[0]
 		before := m.Text(config.VIPManagerPath)
-		_, err := g.Operator().Do(procedure.ReloadConfig{})
+		_, err := g.Operator().Do(rollout.ReloadConfig{})
 		require.ErrorContains(t, err, "was rolled back to its old endpoints")
 
 		// This is the state after a failed write: the new list, and vip-manager has exited.
@@ -260,7 +263,7 @@ func TestRetriedVIPRollbackWritesTheOldList(t *testing.T) {
 		require.NoError(t, err)
 		m.Lay(config.VIPManagerPath, "root", "postgres", 0o600, string(edited))
 		m.StartVIP(time.Now())
-		_, err = g.Operator().Do(procedure.ReloadConfig{})
+		_, err = g.Operator().Do(rollout.ReloadConfig{})
 		require.ErrorContains(t, err, "was rolled back to its old endpoints")
 		require.Equal(t, before, m.Text(config.VIPManagerPath))
 		require.Equal(t, []string{m.Name}, g.Bearers())
@@ -274,10 +277,10 @@ func TestDeferredVIPRestartIsRolledBack(t *testing.T) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[0]]
 		before := m.Text(config.VIPManagerPath)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-		g.Must(procedure.AddMember{Host: fake.Hosts[4]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[4]})
 		m.VIP.Rejects = "https://" + fake.Hosts[3] + ":2379"
-		_, err := g.Operator().Do(procedure.ReloadConfig{VIPs: true})
+		_, err := g.Operator().Do(rollout.ReloadConfig{VIPs: true})
 		require.ErrorContains(t, err, "was rolled back to its old endpoints")
 		require.Equal(t, before, m.Text(config.VIPManagerPath))
 	})
@@ -290,8 +293,8 @@ func TestFailedVIPManagerIsNotStarted(t *testing.T) {
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.VIP.Dies = fake.ClientURLs(1)[0]
 		m.StartVIP(time.Now())
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
+		g.NothingToDo(rollout.ReloadConfig{})
 		require.Contains(t, m.Text(config.VIPManagerPath), fake.Hosts[3])
 	})
 }
@@ -319,7 +322,7 @@ func TestVIPManagerIsLeftRunning(t *testing.T) {
 					}
 				}
 				from := len(g.World.Sent)
-				g.Refused(op, procedure.ReloadConfig{}, safeguard)
+				g.Refused(op, rollout.ReloadConfig{}, safeguard)
 				require.Equal(g.T, []string{"write /etc/default/vip-manager.yml on " + fake.PgHosts[1]}, g.Acts(from))
 			})
 		})
@@ -338,7 +341,7 @@ func TestVIPHolderComesLast(t *testing.T) {
 		}
 		require.Equal(g.T, fake.PgHosts[1:], g.Bearers())
 		from := len(g.World.Sent)
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Equal(g.T, []string{"systemctl restart vip-manager.service on " + fake.PgHosts[0], "systemctl restart vip-manager.service on " + fake.PgHosts[1]},
 			slices.DeleteFunc(g.Acts(from), func(s string) bool { return !strings.HasPrefix(s, "systemctl") }))
 		require.Equal(g.T, fake.PgHosts[1:], g.Bearers())
@@ -364,31 +367,31 @@ func TestKilledWhilePuttingBack(t *testing.T) {
 				points := 0
 				op := whole.Operator()
 				op.Runner.Point = func(engine.Point) { points++ }
-				_, err := op.Do(procedure.ReloadConfig{})
+				_, err := op.Do(rollout.ReloadConfig{})
 				require.Error(g.T, err)
 				for _, n := range fake.SweepPoints(g, points) {
 					cut := g.Clone(filepath.Join(fake.TempDir(g.T), fmt.Sprint(n)))
 					op := cut.Operator()
-					died, at, err := op.DieAt(n, procedure.ReloadConfig{})
+					died, at, err := op.DieAt(n, rollout.ReloadConfig{})
 					require.NoError(g.T, err)
 					require.True(g.T, died)
 					again := cut.Operator()
 					if mended {
 						cut.World.Machines[fake.PgHosts[0]].VIP.Rejects, cut.World.Machines[fake.PgHosts[0]].VIP.Dies = "", ""
 					}
-					_, err = again.Do(procedure.ReloadConfig{})
+					_, err = again.Do(rollout.ReloadConfig{})
 					if mended && err != nil {
 						// The rerun found that vip-manager had exited, and rolled it back first.
 						require.True(g.T, c.ends)
 						require.ErrorContains(g.T, err, "rolled back to its old endpoints")
 						require.Equal(g.T, []string{fake.PgHosts[0]}, cut.Bearers())
 						again = cut.Operator()
-						_, err = again.Do(procedure.ReloadConfig{})
+						_, err = again.Do(rollout.ReloadConfig{})
 					}
 					if mended {
 						require.NoError(g.T, err, "%+v\n%s", at, again.Transcript())
 						require.Equal(g.T, fake.ClientURLs(1, 2, 3), cut.World.Machines[fake.PgHosts[0]].VIP.List, "%+v", at)
-						cut.NothingToDo(procedure.ReloadConfig{})
+						cut.NothingToDo(rollout.ReloadConfig{})
 					} else {
 						require.ErrorContains(g.T, err, "rolled back to its old endpoints", "%+v\n%s", at, again.Transcript())
 					}
@@ -413,7 +416,7 @@ func TestForeignClientsAreLeftAlone(t *testing.T) {
 		}
 		before, from := g.ClientFiles(), len(g.World.Sent)
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Contains(g.T, op.Transcript(), "is not changed")
 		for _, s := range g.Acts(from) {
@@ -430,7 +433,7 @@ func TestUnlistedHostIsNotCalledDown(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Write(strings.Replace(g.Read(), "        10.10.10.12: { etcd_seq: 2 } # host 2\n", "", 1))
-		for safeguard, p := range map[string]plan.Procedure{"references-reachable": procedure.AddMember{Host: fake.Hosts[3]}, "reachable": procedure.Restart{Since: time.Now()}} {
+		for safeguard, p := range map[string]plan.Procedure{"references-reachable": membership.AddMember{Host: fake.Hosts[3]}, "reachable": maintenance.Restart{Since: time.Now()}} {
 			op := g.Operator()
 			op.Runner.Waive = []string{"inventory-agrees"}
 			r := g.Refusal(op, p, safeguard)
@@ -450,7 +453,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Reach = false
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "references-reachable")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "references-reachable")
 		require.Equal(g.T, fake.PgHosts[1], r.Host)
 		waived := func(p plan.Procedure, more ...string) {
 			op := g.Operator()
@@ -458,9 +461,9 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 			_, err := op.Do(p)
 			require.NoError(g.T, err, op.Transcript())
 		}
-		waived(procedure.AddMember{Host: fake.Hosts[3]})
+		waived(membership.AddMember{Host: fake.Hosts[3]})
 		for _, i := range []int{0, 1, 2} {
-			waived(procedure.RemoveMember{Host: fake.Hosts[i], Stamp: fake.StampNow()}, "spare")
+			waived(membership.RemoveMember{Host: fake.Hosts[i], Stamp: fake.StampNow()}, "spare")
 		}
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
@@ -471,7 +474,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(report.ReportOf(v).Findings, "\n"), "drift: /etc/patroni/patroni.yml on "+fake.PgHosts[1])
 		op := g.Operator()
-		_, err = op.Do(procedure.ReloadConfig{})
+		_, err = op.Do(rollout.ReloadConfig{})
 		require.NoError(g.T, err, op.Transcript())
 		got, err := config.PatroniEndpoints([]byte(g.Content(fake.PgHosts[1], config.PatroniPath)))
 		require.NoError(g.T, err)
@@ -494,15 +497,15 @@ func TestDebtsWithNothingToDo(t *testing.T) {
 		for range 2 {
 			op := g.Operator()
 			op.Runner.Waive = []string{"references-reachable:" + fake.PgHosts[1]}
-			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+			_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 			require.NoError(g.T, err, op.Transcript())
 			require.Equal(g.T, []string{fake.PgHosts[1]}, debts())
 			require.NoError(g.T, os.Remove(op.Site.StateDir().PendingUpdatesPath())) // as if the run had been killed before recording it
 		}
 		m.Reach = true
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.NoError(g.T, os.WriteFile(g.Operator().Site.StateDir().PendingUpdatesPath(), []byte(fake.PgHosts[1]+"\n"), 0o600))
-		require.True(g.T, g.Must(procedure.ReloadConfig{}).Plan.Empty())
+		require.True(g.T, g.Must(rollout.ReloadConfig{}).Plan.Empty())
 		require.Empty(g.T, debts())
 	})
 }
@@ -515,7 +518,7 @@ func TestClientsThatCannotFollow(t *testing.T) {
 		g.WithClients(3)
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Distrust["10.10.10.12:2379"] = "remote error: tls: unknown certificate authority"
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "client-reaches")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "client-reaches")
 		require.Equal(g.T, fake.PgHosts[1], r.Host)
 		require.Contains(g.T, r.Found, "unknown certificate authority")
 		delete(m.Distrust, "10.10.10.12:2379")
@@ -523,16 +526,16 @@ func TestClientsThatCannotFollow(t *testing.T) {
 		shared := strings.Replace(m.Text(config.PatroniPath), "etcd3:", "x-etcd: &dcs", 1) + "etcd3: *dcs\n"
 		was := m.Text(config.PatroniPath)
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, shared)
-		r = g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "references-editable")
+		r = g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "references-editable")
 		require.Contains(g.T, r.Found, "etcd3.hosts comes from a YAML alias")
 
 		text := strings.Replace(was, "hosts: '10", "hosts: &h '10", 1)
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, text)
-		r = g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "references-editable")
+		r = g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "references-editable")
 		require.Equal(g.T, fake.PgHosts[1], r.Host)
 		op := g.Operator()
 		op.Runner.Waive = []string{"references-editable:" + fake.PgHosts[1]}
-		res, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		res, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, text, m.Text(config.PatroniPath))
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
@@ -549,19 +552,19 @@ func TestClientOfTheMemberOnItsHost(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		own := fake.PgHosts[1]
-		g.Must(procedure.AddMember{Host: own})
+		g.Must(membership.AddMember{Host: own})
 		m := g.World.Machines[own]
 		text, err := config.EditPatroni([]byte(m.Text(config.PatroniPath)), []string{"127.0.0.1:2379"})
 		require.NoError(g.T, err)
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, string(text))
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, string(text), m.Text(config.PatroniPath))
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
 		require.True(g.T, slices.ContainsFunc(plan.ClientLogins(v), func(c plan.ClientCredentials) bool { return c.Key() == own+":"+config.PatroniPath }), "it needs a user as others do")
 		require.True(g.T, slices.ContainsFunc(plan.KnownClients(v), func(c plan.ClientTLS) bool { return c.Host == own && c.Kind == view.PatroniConf }), "it has to trust a new CA as others do")
 
-		p := procedure.RemoveMember{Host: own, Stamp: fake.StampNow()}
+		p := membership.RemoveMember{Host: own, Stamp: fake.StampNow()}
 		r := g.Refusal(g.Operator(), p, "references-editable")
 		require.Equal(g.T, own, r.Host)
 		require.Contains(g.T, r.Found, "the member on the same host")
@@ -590,7 +593,7 @@ func TestUnhealthyPostgres(t *testing.T) {
 				g.ShortenPatroniLists(fake.PgHosts...)
 				old := g.Content(fake.PgHosts[0], config.PatroniPath)
 				op := g.Operator()
-				_, err := op.Do(procedure.ReloadConfig{})
+				_, err := op.Do(rollout.ReloadConfig{})
 				require.ErrorContains(g.T, err, name, op.Transcript())
 				require.Equal(g.T, old, g.Content(fake.PgHosts[0], config.PatroniPath), "the primary's file is as it was")
 			})
@@ -610,7 +613,7 @@ func TestFailoverBeforeTheUpdate(t *testing.T) {
 				g.World.Mu.Unlock()
 			}
 		}
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, 2, pg.Timeline, "there was one")
 	})
@@ -629,7 +632,7 @@ func TestReloadTellsOfWhatItCannotEdit(t *testing.T) {
 			told bool
 		}{{nil, true}, {[]string{fake.PgHosts[1]}, true}, {[]string{"patroni.yml"}, true}, {[]string{fake.PgHosts[0]}, false}} {
 			op := g.Operator()
-			res, err := op.Do(procedure.ReloadConfig{Only: c.only})
+			res, err := op.Do(rollout.ReloadConfig{Only: c.only})
 			require.NoError(g.T, err)
 			require.True(g.T, res.Plan.Empty())
 			require.Equal(g.T, c.told, strings.Contains(op.Transcript(), "the endpoint list is not updated"), "%v\n%s", c.only, op.Transcript())
@@ -644,7 +647,7 @@ func TestReplicaOnAnOldTimeline(t *testing.T) {
 		g.WithClients(3).Timeline = 2
 		g.World.Machines[fake.PgHosts[1]].Patroni.Behind = 1
 		g.ShortenPatroniLists(fake.PgHosts...)
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 	})
 }
 
@@ -654,7 +657,7 @@ func TestEnvironmentWithoutEndpoints(t *testing.T) {
 		g.UpWith()
 		const text = "export ETCDCTL_CACERT=/etc/etcd/ca.crt\n"
 		g.World.Machines[fake.Hosts[1]].Lay(config.EnvPath, "root", "root", 0o644, text)
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, text, g.Content(fake.Hosts[1], config.EnvPath))
 	})
 }
@@ -665,9 +668,9 @@ func TestLeaderlessPostgres(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3).Leader = ""
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "postgres-sound")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "postgres-sound")
 		require.Contains(g.T, r.Found, "there is no leader in pg-test")
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }
 
@@ -680,14 +683,14 @@ func TestVIPManagerVersions(t *testing.T) {
 		for _, h := range fake.PgHosts {
 			g.World.Machines[h].Programs[config.VIPManagerBin] = ""
 		}
-		r := g.Refusal(g.Operator(), procedure.ReloadConfig{}, "vip-manager-version")
+		r := g.Refusal(g.Operator(), rollout.ReloadConfig{}, "vip-manager-version")
 		require.Equal(g.T, fake.PgHosts[1], r.Host, "the VIP is not there to show that it works")
 		g.World.Machines[fake.PgHosts[1]].Programs[config.VIPManagerBin] = "1.0.2"
-		r = g.Refusal(g.Operator(), procedure.ReloadConfig{}, "vip-manager-version")
+		r = g.Refusal(g.Operator(), rollout.ReloadConfig{}, "vip-manager-version")
 		require.Contains(g.T, r.Found, "1.0.2")
 		delete(g.World.Machines[fake.PgHosts[1]].Programs, config.VIPManagerBin)
 		g.World.Machines[fake.PgHosts[1]].Programs[config.VIPManagerBin+"2"] = "3.0.0"
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
 	})
 	// A vip-manager that is not running is not started, and its version is not checked.
@@ -695,7 +698,7 @@ func TestVIPManagerVersions(t *testing.T) {
 		g.SpentList()
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.VIP.On, m.VIP.Enabled, m.VIP.Pid, m.Programs[config.VIPManagerBin] = false, false, 0, "1.0.2"
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.False(g.T, m.VIP.On)
 		got, err := config.VIPManagerEndpoints([]byte(m.Text(config.VIPManagerPath)))
 		require.NoError(g.T, err)
@@ -721,7 +724,7 @@ func TestBlindVIPManagerIsRepaired(t *testing.T) {
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(report.ReportOf(v).Findings, "\n"), "vip: the VIP 10.10.10.2 is not on "+fake.PgHosts[0])
-		g.Must(procedure.ReloadConfig{})
+		g.Must(rollout.ReloadConfig{})
 		require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
 	})
 }
@@ -740,11 +743,11 @@ func TestReloadOnlyKinds(t *testing.T) {
 			acts int
 		}{{"etcd.conf", 0}, {"patronictl.yml", 0}, {"patroni.yml", 2}, {"targets", 1}, {fake.PgHosts[1], 2}, {"vip-manager.yml", 2}} {
 			from := len(g.World.Sent)
-			g.Must(procedure.ReloadConfig{Only: []string{c.only}})
+			g.Must(rollout.ReloadConfig{Only: []string{c.only}})
 			require.Len(g.T, g.Acts(from), c.acts, c.only)
 		}
 		require.True(g.T, bytes.Contains([]byte(g.Content(fake.InfraHost, "/infra/targets/etcd/etcd-2.yml")), []byte("etcd-2")))
-		g.NothingToDo(procedure.ReloadConfig{})
+		g.NothingToDo(rollout.ReloadConfig{})
 	})
 }
 
@@ -763,7 +766,7 @@ func TestClientAnswersLost(t *testing.T) {
 		}
 		whole := g.Clone(filepath.Join(fake.TempDir(g.T), "whole"))
 		from := len(whole.World.Sent)
-		whole.Must(procedure.ReloadConfig{})
+		whole.Must(rollout.ReloadConfig{})
 		whole.Settle()
 		want, acts := whole.Dump(), len(whole.Acts(from))
 		require.Equal(g.T, 8, acts)
@@ -781,7 +784,7 @@ func TestClientAnswersLost(t *testing.T) {
 				return fake.Fault{}
 			}
 			op := cut.Operator()
-			_, err := op.Do(procedure.ReloadConfig{})
+			_, err := op.Do(rollout.ReloadConfig{})
 			require.NoError(g.T, err, "lost: %s\n%s", lost, op.Transcript())
 			cut.Settle()
 			require.Equal(g.T, want, cut.Dump(), "lost: %s", lost)
@@ -800,7 +803,7 @@ func TestOldEtcdctl(t *testing.T) {
 			delete(g.World.Machines[h].Files, config.EnvPath)
 		}
 		g.World.Machines[fake.Hosts[0]].Programs[config.EtcdctlPath] = "3.5.16"
-		g.Must(procedure.InstallClientEnv{})
+		g.Must(auth.InstallClientEnv{})
 		require.Contains(g.T, g.Content(fake.Hosts[0], config.EnvPath), "ETCDCTL_API=3")
 		require.NotContains(g.T, g.Content(fake.Hosts[1], config.EnvPath), "ETCDCTL_API")
 	})
@@ -810,7 +813,7 @@ func TestOldEtcdctl(t *testing.T) {
 func TestClientsWithoutRoot(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		for _, p := range []plan.Procedure{procedure.AddMember{Host: fake.Hosts[3]}, procedure.ReloadConfig{}} {
+		for _, p := range []plan.Procedure{membership.AddMember{Host: fake.Hosts[3]}, rollout.ReloadConfig{}} {
 			plan, v, err := g.Plain().Runner.Explain(context.Background(), p)
 			require.NoError(g.T, err)
 			require.Empty(g.T, plan.Objections(v))

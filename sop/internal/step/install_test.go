@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func sentTo(g *fake.Rig, name string) []string {
@@ -62,7 +62,7 @@ func TestInstallOnNewcomer(t *testing.T) {
 				if c.vars != nil {
 					g.Write(fake.InventoryText(3, "", c.vars(g)))
 				}
-				g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+				g.Must(membership.AddMember{Host: fake.Hosts[3]})
 				require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 				sent := sentTo(g, fake.Hosts[3])
 				require.Contains(g.T, sent, "add user etcd")
@@ -94,14 +94,14 @@ func TestInstallFromSibling(t *testing.T) {
 		g.World.Packaged = "3.4.23"
 		added := g.World.Machines[fake.Hosts[3]]
 		added.Programs, added.Platform = map[string]string{}, "Linux aarch64"
-		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "installed")
+		r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "installed")
 		require.Contains(g.T, r.Found, "no etcd 3.7, and no member on the same platform (Linux aarch64)")
 
 		// The first host has another platform, and the second a binary that no member runs.
 		g.World.Machines[fake.Hosts[1]].Platform, g.World.Machines[fake.Hosts[2]].Platform = added.Platform, added.Platform
 		g.World.Machines[fake.Hosts[1]].Version = "3.7.1"
 		delete(g.World.Machines[fake.Hosts[2]].Programs, fake.UtilityPath)
-		res := g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		res := g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, "copy program /usr/bin/etcd from "+fake.Hosts[2]+" to "+fake.Hosts[3], res.Plan.Steps()[0].Act.String())
 		require.Equal(g.T, map[string]string{"/usr/bin/etcdctl": "3.7.3"}, added.Programs)
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
@@ -142,7 +142,7 @@ func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 		g.World.Packaged = "3.6.16"
 		g.Write(fake.InventoryText(3, "", namedPackage))
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		var r *plan.Refusal
 		require.ErrorAs(g.T, err, &r, op.Transcript())
 		require.Equal(g.T, "newcomer-version", r.Safeguard)
@@ -153,10 +153,10 @@ func TestInstalledVersionIsLookedAtBeforeItIsAnnounced(t *testing.T) {
 
 		// There is nothing to roll back, and the command succeeds once the inventory is
 		// corrected.
-		res := g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		res := g.Must(membership.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
 		require.True(g.T, res.Plan.Empty())
 		g.Write(fake.InventoryText(3, "", "        etcd_version: 3.7.3\n"+g.Binary("3.7.3")))
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 	})
 }
@@ -168,7 +168,7 @@ func TestInstallFails(t *testing.T) {
 		g.World.Packaged = ""
 		g.Write(fake.InventoryText(3, "", namedPackage))
 		op := g.Operator()
-		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+		_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 		var f *host.Failure
 		require.ErrorAs(g.T, err, &f)
 		require.ErrorContains(g.T, err, "Unable to locate package etcd")
@@ -193,7 +193,7 @@ func TestInstallOutcomeUnknown(t *testing.T) {
 					return fake.Fault{Lost: lost, Drop: !lost}
 				}
 				op := g.Operator()
-				_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
+				_, err := op.Do(membership.AddMember{Host: fake.Hosts[3]})
 				require.True(g.T, struck)
 				if lost {
 					require.NoError(g.T, err, op.Transcript())
@@ -201,7 +201,7 @@ func TestInstallOutcomeUnknown(t *testing.T) {
 					return
 				}
 				require.ErrorIs(g.T, err, engine.ErrUndecided)
-				g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+				g.Must(membership.AddMember{Host: fake.Hosts[3]})
 			})
 		})
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 // patroniFinds replaces the line etcd3.hosts in the file of the Patroni on a host.
@@ -36,8 +37,8 @@ func TestPatroniURLFollowsTheMembers(t *testing.T) {
 		g.WithClients(4)
 		h := fake.PgHosts[1]
 		patroniFinds(g, h, "  url: https://pg:url-secret@"+fake.Hosts[0]+":2379")
-		g.NothingToDo(procedure.ReloadConfig{})
-		p := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
+		g.NothingToDo(rollout.ReloadConfig{})
+		p := membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 		op := g.Operator()
 		plan, v, err := op.Runner.Explain(g.T.Context(), p)
 		require.NoError(t, err)
@@ -64,7 +65,7 @@ func TestPatroniWithProxiesKeepsItsLastMember(t *testing.T) {
 				h := fake.PgHosts[1]
 				patroniFinds(g, h, lines)
 				restartPatroni(g, h)
-				p := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
+				p := membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 				for range 2 { // neither the new file, nor a reload, nor time tells Patroni of the others
 					r := g.Refused(g.Operator(), p, "patroni-knows")
 					require.Equal(t, h, r.Host)
@@ -86,12 +87,12 @@ func TestPatroniWithProxiesThatKnowsOthers(t *testing.T) {
 		g.WithClients(4)
 		h := fake.PgHosts[1]
 		patroniFinds(g, h, "  hosts: "+fake.Hosts[0]+":2379,"+fake.Hosts[1]+":2379\n  use_proxies: true")
-		p := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
+		p := membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 		require.Contains(t, g.Refused(g.Operator(), p, "patroni-knows").Found, "changed after it started")
 		patroniFinds(g, h, "  hosts: "+fake.Hosts[0]+":2379,"+fake.Hosts[1]+":2379")
 		restartPatroni(g, h)
 		g.Must(p)
-		g.Must(procedure.AddMember{Host: fake.Hosts[0]})
-		g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		g.Must(membership.AddMember{Host: fake.Hosts[0]})
+		g.Must(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
 	})
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 )
 
 var proxyAddress = fake.InfraHost + ":23790"
@@ -31,8 +32,8 @@ func TestChangeOfMembersNamesTheProxysNewList(t *testing.T) {
 			return strings.Join(pl.WarningTexts(), "\n")
 		}
 		require.Regexp(t, "the proxy at "+proxyAddress+" .* must become "+strings.Join(fake.Hosts[:4], ":2379,")+":2379",
-			warnings(procedure.AddMember{Host: fake.Hosts[3]}))
-		require.NotContains(t, warnings(procedure.ReloadConfig{}), proxyAddress)
+			warnings(membership.AddMember{Host: fake.Hosts[3]}))
+		require.NotContains(t, warnings(rollout.ReloadConfig{}), proxyAddress)
 	})
 }
 
@@ -41,7 +42,7 @@ func TestProxyKeepsItsLastMember(t *testing.T) {
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.WithClients(4)
 		behindProxy(g, fake.Hosts[0])
-		remove := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
+		remove := membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 		r := g.Refused(g.Operator(), remove, "proxy-knows")
 		require.Contains(t, r.Found, "only this member answers through the proxy at "+proxyAddress)
 		require.Equal(t, fake.VotersText(1, 2, 3, 4), g.Roles())

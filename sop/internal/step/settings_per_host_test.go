@@ -14,7 +14,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -41,7 +44,7 @@ func TestSettingOfOneHostIsAppliedToThatHost(t *testing.T) {
 			g.Must(g.Create())
 			g.Settle()
 			g.Lead(b)
-			g.Must(procedure.AddMember{Host: d})
+			g.Must(membership.AddMember{Host: d})
 			requireRemote(g, a, b, c, d)
 		},
 		"reloadConfig, which leaves the leadership elsewhere": func(g *fake.Rig) {
@@ -52,10 +55,10 @@ func TestSettingOfOneHostIsAppliedToThatHost(t *testing.T) {
 			g.Must(fake.RollOut())
 			requireRemote(g, a, b, c)
 			require.Equal(g.T, g.IDOn(b), g.Etcd().Leader)
-			g.Must(procedure.MoveLeadership{To: a})
+			g.Must(maintenance.MoveLeadership{To: a})
 			require.Equal(g.T, g.IDOn(a), g.Etcd().Leader)
 			require.Contains(g.T, settingsDiagnoses(g), "leader-not-preferred")
-			g.Must(procedure.MoveLeadership{From: a})
+			g.Must(maintenance.MoveLeadership{From: a})
 			require.Empty(g.T, settingsDiagnoses(g))
 			g.AskOf(a, "{}")
 			require.Contains(g.T, fmt.Sprint(settingsDiagnoses(g)["settings-differ"]), "into etcd_election_timeout and etcd_extra_config")
@@ -63,7 +66,7 @@ func TestSettingOfOneHostIsAppliedToThatHost(t *testing.T) {
 		"addMember": func(g *fake.Rig) {
 			g.UpWith()
 			g.AskOf(d, remoteSite)
-			g.Must(procedure.AddMember{Host: d})
+			g.Must(membership.AddMember{Host: d})
 			requireRemote(g, d, a, b, c)
 		},
 		"migrate": func(g *fake.Rig) {
@@ -100,7 +103,7 @@ func TestValueThatMustBeEqualIsRefused(t *testing.T) {
 				refuses(g.Create(), fake.Hosts[2])
 				g.UpWith()
 				refuses(fake.RollOut(), fake.Hosts[2])
-				refuses(procedure.AddMember{Host: fake.Hosts[3]}, fake.Hosts[3])
+				refuses(membership.AddMember{Host: fake.Hosts[3]}, fake.Hosts[3])
 				refuses(fake.To(2, 3, 4), fake.Hosts[3])
 			})
 		})
@@ -135,9 +138,9 @@ func TestRunRefusesOnlyTheUnequalVariablesThatItUses(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		uses := map[string]plan.Procedure{
-			"etcd_package: etcd-server": procedure.Upgrade{Version: "3.7.4"},
-			"cert_validity: 30d":        procedure.RotateCerts{Since: time.Now()},
-			"etcd_root_password: other": procedure.EnableAuth{},
+			"etcd_package: etcd-server": maintenance.Upgrade{Version: "3.7.4"},
+			"cert_validity: 30d":        rotation.RotateCerts{Since: time.Now()},
+			"etcd_root_password: other": auth.EnableAuth{},
 		}
 		isRefused := func(op *fake.Operator, p plan.Procedure) bool {
 			pl, v, err := op.Runner.Explain(g.T.Context(), p)
@@ -149,11 +152,11 @@ func TestRunRefusesOnlyTheUnequalVariablesThatItUses(t *testing.T) {
 			for used, p := range uses {
 				require.Equal(t, used == variable, isRefused(g.Operator(), p), "%s with %s", p, variable)
 			}
-			require.False(t, isRefused(g.AsRoot(), procedure.EnableAuth{}), "the password is from the environment")
+			require.False(t, isRefused(g.AsRoot(), auth.EnableAuth{}), "the password is from the environment")
 		}
 		g.AskOf(fake.Hosts[2], "cert_validity: 30d")
 		g.RotationPhase(view.Trust)
-		require.True(t, isRefused(g.Operator(), procedure.RotateAuthority{Phase: view.Sign}))
+		require.True(t, isRefused(g.Operator(), rotation.RotateAuthority{Phase: view.Sign}))
 	})
 }
 
@@ -161,7 +164,7 @@ func TestNewMemberAndSettingsThatAreNotRolledOut(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		add := procedure.AddMember{Host: fake.Hosts[3]}
+		add := membership.AddMember{Host: fake.Hosts[3]}
 		g.Ask("etcd_heartbeat_interval: 30\netcd_election_timeout: 300")
 		require.Contains(t, g.Refusal(g.Operator(), add, "inventory-settings").Found, "at least five times")
 

@@ -19,7 +19,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
@@ -73,9 +74,9 @@ func TestNewMembersGetTheMembersSettings(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]plan.Procedure{
-		"add":     procedure.AddMember{Host: fake.Hosts[3]},
-		"replace": procedure.ReplaceMember{Old: fake.Hosts[0], New: fake.Hosts[3], Stamp: "20260102T150405Z"},
-		"migrate": procedure.Migrate{Hosts: fake.Hosts[3:6], Stamp: "20260102T150405Z", Patient: true},
+		"add":     membership.AddMember{Host: fake.Hosts[3]},
+		"replace": membership.ReplaceMember{Old: fake.Hosts[0], New: fake.Hosts[3], Stamp: "20260102T150405Z"},
+		"migrate": membership.Migrate{Hosts: fake.Hosts[3:6], Stamp: "20260102T150405Z", Patient: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
@@ -151,7 +152,7 @@ func TestSettingsThatCannotBeCarried(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.UpWith()
 				change(g)
-				r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "same-settings")
+				r := g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "same-settings")
 				require.Contains(g.T, r.Found, want)
 				require.NotContains(g.T, r.Found, jwtSecret)
 			})
@@ -168,7 +169,7 @@ func TestWaivedDisagreementGivesTheMostFrequentValue(t *testing.T) {
 		require.Contains(g.T, d.Message, "max-txn-ops")
 		require.NotContains(g.T, d.Message, "max-wals")
 		g.Waive = []string{"same-settings"}
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Equal(g.T, "1024", g.SettingsOn(fake.Hosts[3])["max-txn-ops"])
 	})
 }
@@ -183,7 +184,7 @@ func TestNewMemberTrustsTheMembersOtherCAs(t *testing.T) {
 			g.PutFile(h, "/etc/clients.crt", string(other.CertPEM))
 			g.ReplaceInConf(h, `trusted-ca-file: "/etc/etcd/ca.crt"`, "trusted-ca-file: /etc/clients.crt")
 		}
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.Subset(g.T, g.SettingsOn(fake.Hosts[3]), settings.Values{plan.ClientCASetting: "/etc/clients.crt", plan.PeerCASetting: config.CAPath})
 		require.Equal(g.T, string(other.CertPEM), g.FileOn(fake.Hosts[3], "/etc/clients.crt"))
 		require.True(g.T, pki.HoldsCerts([]byte(g.FileOn(fake.Hosts[3], config.CAPath)), other.CertPEM))
@@ -205,11 +206,11 @@ func TestReloadConfigAppliesTheInventorysSettings(t *testing.T) {
 		require.Equal(g.T, []string{"etcdrill reloadConfig -settings -restart"}, found["settings-drift"].Remedy)
 		require.Equal(g.T, []string{"etcdrill reloadConfig -settings -only=" + fake.Hosts[1]}, found["dangerous-setting"].Remedy)
 
-		p, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.ReloadConfig{Settings: true})
+		p, v, err := g.Operator().Runner.Explain(g.T.Context(), rollout.ReloadConfig{Settings: true})
 		require.NoError(g.T, err)
 		require.Regexp(g.T, `-election-timeout: 1000\s+\+election-timeout: 2000`, p.Text(v))
-		g.Must(procedure.ReloadConfig{Settings: true})
-		require.True(g.T, g.Must(procedure.ReloadConfig{Settings: true}).Plan.Empty())
+		g.Must(rollout.ReloadConfig{Settings: true})
+		require.True(g.T, g.Must(rollout.ReloadConfig{Settings: true}).Plan.Empty())
 		require.Equal(g.T, before, g.FileOn(fake.Hosts[0], config.KeptPath(config.ConfPath)))
 		got := g.SettingsOn(fake.Hosts[1])
 		require.Subset(g.T, got, settings.Values{"election-timeout": "2000", "max-txn-ops": "256", "peer-client-cert-auth": "true", "metrics": "extensive"})
@@ -220,7 +221,7 @@ func TestReloadConfigAppliesTheInventorysSettings(t *testing.T) {
 		require.Contains(g.T, found, "restart-pending")
 
 		g.Write(fake.InventoryText(3, "", strings.Replace(vars, "2000", "3000", 1)))
-		g.Must(procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()})
+		g.Must(rollout.ReloadConfig{Settings: true, Restart: true, Since: time.Now()})
 		require.Equal(g.T, 3000, g.World.Machines[fake.Hosts[2]].Proc.Conf.ElectionMs)
 		require.Empty(g.T, settingsDiagnoses(g))
 		require.Equal(g.T, before, g.FileOn(fake.Hosts[0], config.KeptPath(config.ConfPath)+"."+plan.Digest(before)), "the first copy is still there")
@@ -247,7 +248,7 @@ func TestReloadConfigRefusesBadSettings(t *testing.T) {
 				return ""
 			}
 			g.Write(fake.InventoryText(3, "", "        etcd_extra_config: {"+extra+"}\n"))
-			require.Contains(g.T, g.Refusal(g.Operator(), procedure.ReloadConfig{Settings: true}, want[0]).Found, want[1])
+			require.Contains(g.T, g.Refusal(g.Operator(), rollout.ReloadConfig{Settings: true}, want[0]).Found, want[1])
 		})
 	}
 }

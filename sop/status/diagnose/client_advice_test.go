@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -283,5 +283,5 @@ func (c *remedyCase) withLogins() *fake.Cluster {
 func (c *remedyCase) restartWith(setting string) {
 	c.AddSettings(setting, fake.Hosts[:3]...)
 	c.Waive = []string{"clients-accepted"}
-	c.Must(procedure.Restart{Since: time.Now()})
+	c.Must(maintenance.Restart{Since: time.Now()})
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -230,7 +230,7 @@ func TestRefusedStartIsNotAdvisedAgainWithoutRoot(t *testing.T) {
 		require.True(t, fake.Due(v)[0].Commands()[0].Calls(advice.TargetStartMember))
 
 		g.AddSettings("force-new-cluster: true\n", fake.Hosts[2])
-		g.Refused(g.Operator(), procedure.StartMember{Hosts: fake.Hosts[2:3]}, safeguard.SafeSettings)
+		g.Refused(g.Operator(), maintenance.StartMember{Hosts: fake.Hosts[2:3]}, safeguard.SafeSettings)
 		v = (&remedyCase{Rig: g, newRun: g.Plain}).status()
 		require.Equal(t, []advice.Command{advice.StatusAsRoot()}, fake.Due(v)[0].Commands())
 	})

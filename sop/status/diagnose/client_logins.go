@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -55,7 +55,7 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 			byPrefix[prefix] = append(byPrefix[prefix], &all[i])
 		}
 	}
-	canRun := len(byPrefix) > 0 && s.view.RootPassword() != "" && procedure.CanGiveLogins(s.view)
+	canRun := len(byPrefix) > 0 && s.view.RootPassword() != "" && auth.CanGiveLogins(s.view)
 	mayHaveWrongPassword := func(f *advice.Finding) bool { // the inventory may lack the right one
 		return stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin && s.withFile(f.Host, f.Client.File).login().isInFile
 	}

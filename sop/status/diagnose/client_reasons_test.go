@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 )
 
 // withSecondCA gives the database hosts the files of another CA with the same name, while their clients run.
@@ -82,7 +82,7 @@ func TestSecondCAIsTrustedBeforeAnyClientIsRestarted(t *testing.T) {
 		require.Contains(t, halfway, "etcdrill restart")
 
 		time.Sleep(time.Second)
-		c.Must(procedure.Restart{Since: time.Now()})
+		c.Must(maintenance.Restart{Since: time.Now()})
 		require.Empty(t, fake.Due(c.status()))
 		require.Contains(t, c.diagnosis("client-fails", fake.PgHosts[0]).Remedy[0], "restart vip-manager.service")
 	})
@@ -196,8 +196,8 @@ func TestUpgradeEndsTheDenialOfTheMemberList(t *testing.T) {
 			c.World.Machines[name].Version = "3.6.9"
 			c.World.Machines[name].Proc.Version = "3.6.9"
 		}
-		c.World.Machines[fake.PgHosts[1]].Patroni.Silent = true                                    // it waits for the list
-		pl, _, _ := c.AsRoot().Runner.Explain(c.T.Context(), procedure.Upgrade{Version: "3.6.18"}) // only its plan matters
+		c.World.Machines[fake.PgHosts[1]].Patroni.Silent = true                                      // it waits for the list
+		pl, _, _ := c.AsRoot().Runner.Explain(c.T.Context(), maintenance.Upgrade{Version: "3.6.18"}) // only its plan matters
 		require.NotEmpty(t, pl.Needs)
 		for _, s := range pl.Needs {
 			require.NotEqual(t, "patroni-version", s.Name)

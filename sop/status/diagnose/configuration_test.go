@@ -17,7 +17,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -90,7 +91,7 @@ func TestEtcdWithDefaultSettingsIsNoSecondCluster(t *testing.T) {
 			delete(c.m.Files, file)
 		}
 		requireAdvice(config.ConfPath + " does not exist")
-		g.Refusal(c.newRun(), procedure.RepairMember{Hosts: []string{c.m.Name}, Since: time.Now()}, "member-data")
+		g.Refusal(c.newRun(), membership.RepairMember{Hosts: []string{c.m.Name}, Since: time.Now()}, "member-data")
 	})
 }
 
@@ -107,16 +108,16 @@ func TestMemberBehindAProxyMayBeEdited(t *testing.T) {
 		listenAt(g, c.m.Name, "127.0.0.1:12379")
 		g.AddSettings("# a comment", c.m.Name)
 		require.Empty(t, dueIDs(c.status()), "etcd answers at that URL")
-		g.MustAs(c.newRun(), procedure.Restart{Since: time.Now()})
+		g.MustAs(c.newRun(), maintenance.Restart{Since: time.Now()})
 
 		time.Sleep(time.Minute)
 		g.ReplaceInConf(c.m.Name, ":12379", ":12378")
 		require.Equal(t, []string{"client-url-wrong"}, dueIDs(c.status()))
-		g.Refusal(c.newRun(), procedure.Restart{Since: time.Now()}, "settings-readable")
+		g.Refusal(c.newRun(), maintenance.Restart{Since: time.Now()}, "settings-readable")
 	})
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Must(maintenance.Restart{Since: time.Now()})
 		time.Sleep(time.Minute)
 		for _, h := range fake.Hosts[:3] {
 			listenAt(g, h, "127.0.0.2:2379")

@@ -15,7 +15,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/output"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -81,7 +85,7 @@ func TestWipedMemberIsNotBlamedOnItsEndpoints(t *testing.T) {
 			"INVENTORY='a b.yml' etcdrill removeMember " + fake.Hosts[2] + " -inventory=none -tunnel",
 			"INVENTORY='a b.yml' etcdrill addMember " + fake.Hosts[2] + " -tunnel",
 		}, r.Diagnoses[0].Remedy)
-		require.Contains(g.T, g.Ending(procedure.StartMember{Hosts: fake.Hosts[2:3]}), "Go on:   x removeMember ")
+		require.Contains(g.T, g.Ending(maintenance.StartMember{Hosts: fake.Hosts[2:3]}), "Go on:   x removeMember ")
 	})
 }
 
@@ -139,7 +143,7 @@ func TestLostMajorityLeadsToRestore(t *testing.T) {
 		require.NotEmpty(g.T, d.Choices[0].Loses)
 		require.Contains(g.T, d.Choices[0].OnlyIf, "gone for good")
 		require.Regexp(g.T, `(?s)stopMember .*snapshot \S+ -survivors .*forgetHost .*restore `, strings.Join(d.Choices[0].Commands, "\n"))
-		end := g.Ending(procedure.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
+		end := g.Ending(membership.RemoveMember{Host: fake.Hosts[1], Stamp: fake.StampNow()})
 		require.Contains(g.T, end, "Go on:   x status -sudo\n")
 		require.NotContains(g.T, end, "x removeMember", "it would be refused again")
 		require.Contains(g.T, end, "NOT safe to walk away")
@@ -153,20 +157,20 @@ func TestNotSafeWhileNobodyServes(t *testing.T) {
 		g.StopEtcd(fake.Hosts[0])
 		g.WipeData(fake.Hosts[1], fake.Hosts[2])
 		g.Waive = advice.WaiversPerHost("survivors", fake.Hosts[1:3])
-		end := g.Ending(procedure.Snapshot{File: g.Dir + "/s.db", Since: time.Now(), Survivors: true})
+		end := g.Ending(backup.Snapshot{File: g.Dir + "/s.db", Since: time.Now(), Survivors: true})
 		require.Contains(g.T, end, "NOT safe to walk away: the goal is reached, but no member answers")
 		require.Contains(g.T, end, "Go on:   x restore "+g.Dir+"/s.db\n")
 	})
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		require.Equal(g.T, "Safe to walk away: the goal is reached.", strings.SplitN(g.Ending(procedure.PurgeCluster{Since: time.Now()}), "\n", 2)[0])
+		require.Equal(g.T, "Safe to walk away: the goal is reached.", strings.SplitN(g.Ending(lifecycle.PurgeCluster{Since: time.Now()}), "\n", 2)[0])
 	})
 }
 
 func TestUnsafeEndingNamesTheRepair(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		end := g.Ending(procedure.StopMember{Hosts: fake.Hosts[2:3]})
+		end := g.Ending(maintenance.StopMember{Hosts: fake.Hosts[2:3]})
 		require.Contains(g.T, end, "NOT safe to walk away: the goal is reached, but only 2 of 3")
 		require.Contains(g.T, end, "Go on:   x startMember "+fake.Hosts[2]+"\n")
 	})
@@ -177,14 +181,14 @@ func TestEndingOffersNoRefusedCommand(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		end := g.Ending(procedure.AddMember{Host: fake.Hosts[0]})
+		end := g.Ending(membership.AddMember{Host: fake.Hosts[0]})
 		require.Contains(g.T, end, "no-member-yet")
 		require.NotContains(g.T, end, "x addMember")
 
 		g.StopEtcd(fake.Hosts[2])
-		end = g.Ending(procedure.AddMember{Host: fake.Hosts[3]})
+		end = g.Ending(membership.AddMember{Host: fake.Hosts[3]})
 		require.Contains(g.T, end, "Go on:   x startMember "+fake.Hosts[2]+"\nLater:   x addMember "+fake.Hosts[3])
-		g.Must(procedure.StartMember{Hosts: fake.Hosts[2:3]})
+		g.Must(maintenance.StartMember{Hosts: fake.Hosts[2:3]})
 
 		op := g.Operator()
 		op.On = func(r journal.Record) {
@@ -193,7 +197,7 @@ func TestEndingOffersNoRefusedCommand(t *testing.T) {
 				g.World.Machines[fake.Hosts[2]].PowerOff()
 			}
 		}
-		p := procedure.AddMember{Host: fake.Hosts[3]}
+		p := membership.AddMember{Host: fake.Hosts[3]}
 		res, err := op.Do(p)
 		require.Error(g.T, err)
 		res.View = g.Examine()
@@ -217,7 +221,7 @@ func TestMissingCredentialsAreNamed(t *testing.T) {
 func TestPasswordChangedByHand(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
 		_, text := g.Status(g.AsRoot())
 		require.NotContains(t, text, config.PassPath)
 		g.Etcd().Users["root"].Password = "changed"
@@ -240,17 +244,17 @@ func TestPasswordChangedByHand(t *testing.T) {
 func TestRepairTargetsRefuse(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.Refusal(g.Operator(), procedure.StopMember{Hosts: fake.Hosts[:2]}, "votes")
-		g.Refusal(g.Operator(), procedure.StartMember{Hosts: fake.Hosts[3:4]}, "known-host")
-		g.Refusal(g.Operator(), procedure.StartMember{Hosts: []string{fake.Hosts[0], fake.Hosts[0]}}, "valid-hosts")
-		g.Refusal(g.Operator(), procedure.ForgetHost{Hosts: fake.Hosts[:1]}, "host-lost")
-		require.True(g.T, g.Must(procedure.RepairMember{Hosts: fake.Hosts[:3], Since: time.Now()}).Plan.Empty(), "members without a fault are left alone")
+		g.Refusal(g.Operator(), maintenance.StopMember{Hosts: fake.Hosts[:2]}, "votes")
+		g.Refusal(g.Operator(), maintenance.StartMember{Hosts: fake.Hosts[3:4]}, "known-host")
+		g.Refusal(g.Operator(), maintenance.StartMember{Hosts: []string{fake.Hosts[0], fake.Hosts[0]}}, "valid-hosts")
+		g.Refusal(g.Operator(), membership.ForgetHost{Hosts: fake.Hosts[:1]}, "host-lost")
+		require.True(g.T, g.Must(membership.RepairMember{Hosts: fake.Hosts[:3], Since: time.Now()}).Plan.Empty(), "members without a fault are left alone")
 		g.Lead(fake.Hosts[0])
-		g.Must(procedure.StopMember{Hosts: fake.Hosts[:1]})
-		g.Refusal(g.Operator(), procedure.StopMember{Hosts: fake.Hosts[1:2]}, "votes")
+		g.Must(maintenance.StopMember{Hosts: fake.Hosts[:1]})
+		g.Refusal(g.Operator(), maintenance.StopMember{Hosts: fake.Hosts[1:2]}, "votes")
 		g.WipeData(fake.Hosts[0])
-		g.Refusal(g.Operator(), procedure.StartMember{Hosts: fake.Hosts[:1]}, "member-data")
-		g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[:1]}, "member-data")
+		g.Refusal(g.Operator(), maintenance.StartMember{Hosts: fake.Hosts[:1]}, "member-data")
+		g.Refusal(g.Operator(), membership.RepairMember{Hosts: fake.Hosts[:1]}, "member-data")
 	})
 }
 

@@ -18,7 +18,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -179,10 +181,10 @@ func TestClockAndQuotaStopOnlyWhatDependsOnThem(t *testing.T) {
 		g.World.Machines[fake.Hosts[1]].Skew = time.Minute
 		require.Contains(g.T, diagnosesByID(g.Examine()), "clock-skew")
 		require.Empty(g.T, dueIDs(g.Examine()))
-		g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, "clocks")
+		g.Refusal(g.Operator(), rotation.RotateCerts{Since: time.Now()}, "clocks")
 		g.Waste(7<<30, fake.Hosts[1])
-		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "quota-headroom")
-		g.Must(procedure.Restart{Since: time.Now()})
+		g.Refusal(g.Operator(), membership.AddMember{Host: fake.Hosts[3]}, "quota-headroom")
+		g.Must(maintenance.Restart{Since: time.Now()})
 	})
 }
 
@@ -239,7 +241,7 @@ func TestHostThatMayBeRebootingIsNotRemoved(t *testing.T) {
 		d := diagnosesByID(g.Examine())["member-host-unreachable"]
 		require.Equal(g.T, []string{"etcdrill status"}, d.Remedy)
 		require.Contains(g.T, d.Text(), "  only if "+h+" will never come back:\n    run    etcdrill removeMember "+h)
-		require.NotContains(g.T, g.Ending(procedure.Restart{Since: time.Now()}), "x removeMember")
+		require.NotContains(g.T, g.Ending(maintenance.Restart{Since: time.Now()}), "x removeMember")
 	})
 }
 
@@ -263,7 +265,7 @@ func TestRunInProgressIsNamed(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		kill, _ := g.Hold(g.Operator(), procedure.Restart{Since: time.Now()})
+		kill, _ := g.Hold(g.Operator(), maintenance.Restart{Since: time.Now()})
 		g.StopEtcd(fake.Hosts[2])
 		elsewhere, err := diagnose.Examine(g.T.Context(), g.Other().Site)
 		require.NoError(g.T, err)
@@ -289,7 +291,7 @@ func TestLogLevelStopsNothing(t *testing.T) {
 		g.AddSettings("log-level: warn", fake.Hosts[1])
 		require.Empty(g.T, dueIDs(g.Examine()))
 		require.Contains(g.T, diagnosesByID(g.Examine())["settings-differ"].Message, "log-level")
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		require.NotContains(g.T, g.SettingsOn(fake.Hosts[3]), "log-level")
 	})
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
-func destroy(g *fake.Rig) { g.Must(procedure.DestroyCluster{Clean: new(true), Stamp: fake.StampNow()}) }
+func destroy(g *fake.Rig) { g.Must(lifecycle.DestroyCluster{Clean: new(true), Stamp: fake.StampNow()}) }
 
 func remove(g *fake.Rig, name string) {
-	g.Must(procedure.RemoveMember{Host: name, Stamp: fake.StampNow()})
+	g.Must(membership.RemoveMember{Host: name, Stamp: fake.StampNow()})
 }
 
 // Each history begins with a cluster on the first hosts. Then that inventory is used again, with the admin
@@ -40,7 +41,7 @@ func TestAMovedClusterIsFound(t *testing.T) {
 			g.Must(fake.To(4, 5, 6))
 		}, answersOn(h[3:6]...)},
 		"added and removed": {1, func(g *fake.Rig) {
-			g.Must(procedure.AddMember{Host: h[1]})
+			g.Must(membership.AddMember{Host: h[1]})
 			g.Waive = []string{"spare"}
 			remove(g, h[0])
 			require.Equal(g.T, fake.ClientURLs(2), g.Env(h[0]))
@@ -77,7 +78,7 @@ func TestAMovedClusterIsFound(t *testing.T) {
 			g.World.Machines[h[1]].PowerOff()
 		}, ""},
 		"destroyed with a member that is off now": {1, func(g *fake.Rig) {
-			g.Must(procedure.AddMember{Host: h[1]})
+			g.Must(membership.AddMember{Host: h[1]})
 			destroy(g)
 			g.World.Machines[h[1]].PowerOff()
 		}, ""},
@@ -130,7 +131,7 @@ func TestTheRecordFindsAClusterWhoseOldHostWasPurged(t *testing.T) {
 		g.Must(g.Snapshot())
 		old := g.Read()
 		g.Must(fake.To(2))
-		g.Must(procedure.PurgeHost{Host: fake.Hosts[0]})
+		g.Must(lifecycle.PurgeHost{Host: fake.Hosts[0]})
 		g.Write(old)
 		requireMove(g, "to "+fake.Hosts[1])
 	})

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -28,7 +28,7 @@ func (c *remedyCase) loseLocation() {
 		c.World.Machines[name].PowerOff()
 	}
 	c.Settle()
-	c.Must(procedure.ForgetHost{Hosts: fake.Hosts[:2]})
+	c.Must(membership.ForgetHost{Hosts: fake.Hosts[:2]})
 	op := c.Operator()
 	op.Runner.Waive = []string{"unfenced"}
 	c.MustAs(op, c.Restore(time.Now()))
@@ -74,7 +74,7 @@ func TestLostHostsAreWatchedUntilTheirMembersAreGone(t *testing.T) {
 		d, _ := c.oldCluster()
 		require.Equal(c.T, advice.SeverityCritical, d.Severity)
 		require.Empty(c.T, d.Condition(), "the records prove which cluster is the old one")
-		c.Refusal(c.Operator(), procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "own-data")
+		c.Refusal(c.Operator(), membership.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "own-data")
 
 		for _, name := range fake.Hosts[:2] {
 			require.NoError(c.T, c.World.Machines[name].Systemctl(host.Systemctl{Verb: host.Stop, Unit: config.UnitName}))
@@ -88,7 +88,7 @@ func TestLostHostsAreWatchedUntilTheirMembersAreGone(t *testing.T) {
 		}
 		require.Empty(c.T, c.lostHosts())
 		require.NotEmpty(c.T, c.World.Machines[fake.Hosts[0]].DirFacts(config.DefaultDataDir).Aside, "the old data is kept")
-		c.Must(procedure.AddMember{Host: fake.Hosts[0] + "," + fake.Hosts[1]})
+		c.Must(membership.AddMember{Host: fake.Hosts[0] + "," + fake.Hosts[1]})
 	})
 }
 
@@ -105,7 +105,7 @@ func TestServingOldMemberWhoseClusterIDCannotBeRead(t *testing.T) {
 		require.Contains(c.T, fmt.Sprint(d.Evidence), hidden.Name+" too, but its cluster ID cannot be read")
 		require.Contains(c.T, d.Evidence[0].Details, "answers as a member of cluster", "its data directory is unknown")
 
-		remove := procedure.RemoveMember{Host: hidden.Name, Stamp: fake.StampNow()}
+		remove := membership.RemoveMember{Host: hidden.Name, Stamp: fake.StampNow()}
 		pl, _, err := c.Plain().Runner.Explain(c.T.Context(), remove)
 		require.NoError(c.T, err)
 		require.Contains(c.T, fmt.Sprint(pl.WarningTexts()), "belongs to a cluster whose ID cannot be read")
@@ -181,7 +181,7 @@ func TestAnOutdatedInventoryTakesNoMemberInUseForAnOldOne(t *testing.T) {
 		outdated := c.Read()
 		c.loseLocation()
 		added := fake.Hosts[3]
-		c.Must(procedure.AddMember{Host: added})
+		c.Must(membership.AddMember{Host: added})
 		c.returnLocation()
 		for _, h := range c.lostHosts() {
 			require.NoError(t, os.Remove(h.RecordPath))

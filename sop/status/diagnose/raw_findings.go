@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -42,7 +42,7 @@ func RawFindings(v view.View) []string {
 	}
 	ofVIPs := slices.Concat(describeVIPs(step.MisplacedVIPs(v)), step.VIPManagerProblems(v))
 	all = slices.Concat(all, textfmt.Strings(step.DescribeOverrides(v)), textfmt.Strings(ofVIPs))
-	all = append(all, procedure.RotationFindings(v.Admin)...)
+	all = append(all, rotation.RotationFindings(v.Admin)...)
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}

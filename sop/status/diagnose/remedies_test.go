@@ -28,7 +28,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -126,7 +129,7 @@ func (c *remedyCase) resign(ca *pki.CA, validity time.Duration, usage ...x509.Ex
 func remedyCases() map[string]func(c *remedyCase) {
 	const year = 365 * 24 * time.Hour
 	return map[string]func(c *remedyCase){
-		"cluster-stopped":      func(c *remedyCase) { c.Must(procedure.StopCluster{}) },
+		"cluster-stopped":      func(c *remedyCase) { c.Must(lifecycle.StopCluster{}) },
 		"inventory-error":      func(c *remedyCase) { c.setVars("etcd_election_timeout: soon") },
 		"data-dir-differs":     func(c *remedyCase) { c.Ask("etcd_data: /data/other") },
 		"layout-differs":       func(c *remedyCase) { c.setVars("etcd_conf: /etc/etcd/other.conf") },
@@ -149,12 +152,12 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.byHand = func() { c.Beside("group_vars/web.yml", "decrypted: true\n") }
 		},
 		"credentials-rejected": func(c *remedyCase) {
-			c.MustAs(c.AsRoot(), procedure.EnableAuth{})
+			c.MustAs(c.AsRoot(), auth.EnableAuth{})
 			c.newRun = func() *fake.Operator { op := c.AsRoot(); op.Site.Password = "wrong"; return op }
 			c.byHand = func() { c.newRun = c.AsRoot }
 		},
 		"password-file-outdated": func(c *remedyCase) {
-			c.MustAs(c.AsRoot(), procedure.EnableAuth{})
+			c.MustAs(c.AsRoot(), auth.EnableAuth{})
 			c.PutFile(c.m.Name, config.PassPath, "former")
 			c.newRun = c.AsRoot
 		},
@@ -185,8 +188,8 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.Write(old)
 			c.byHand = func() { c.Write(current) }
 		},
-		"no-cluster":            func(c *remedyCase) { c.Must(procedure.PurgeCluster{}) },
-		"procedure-interrupted": func(c *remedyCase) { c.Must(procedure.PurgeCluster{}); c.KillAt(c.Create(), "start etcd") },
+		"no-cluster":            func(c *remedyCase) { c.Must(lifecycle.PurgeCluster{}) },
+		"procedure-interrupted": func(c *remedyCase) { c.Must(lifecycle.PurgeCluster{}); c.KillAt(c.Create(), "start etcd") },
 
 		"dangerous-setting": func(c *remedyCase) { c.AddSettings("force-new-cluster: true", c.m.Name) },
 		"settings-unreadable": func(c *remedyCase) {
@@ -204,7 +207,7 @@ func remedyCases() map[string]func(c *remedyCase) {
 		},
 		"restart-pending": func(c *remedyCase) {
 			c.setVars("etcd_election_timeout: 2000")
-			c.Must(procedure.ReloadConfig{Settings: true})
+			c.Must(rollout.ReloadConfig{Settings: true})
 			c.byHand = nil
 		},
 
@@ -252,7 +255,7 @@ func remedyCases() map[string]func(c *remedyCase) {
 			const old, renumbered = "10.10.10.11", "10.10.10.21"
 			c.WithClients(3)
 			c.Renumber(old, renumbered)
-			c.Must(procedure.RepairMember{Hosts: []string{renumbered}, Since: time.Now()})
+			c.Must(membership.RepairMember{Hosts: []string{renumbered}, Since: time.Now()})
 			m := c.World.Machines[fake.PgHosts[1]]
 			allow := func(network string) {
 				m.Lay("/pg/data/pg_hba.conf", "postgres", "postgres", 0o600, "host all all "+network+" md5\n")
@@ -263,10 +266,10 @@ func remedyCases() map[string]func(c *remedyCase) {
 		"endpoints-without-member": func(c *remedyCase) {
 			c.WithClients(3)
 			c.Waive = []string{"spare"}
-			c.Must(procedure.RemoveMember{Host: c.m.Name, Stamp: fake.StampNow()})
+			c.Must(membership.RemoveMember{Host: c.m.Name, Stamp: fake.StampNow()})
 			list := c.FileOn(fake.PgHosts[1], config.VIPManagerPath)
 			c.PutFile(fake.PgHosts[1], config.VIPManagerPath, strings.NewReplacer(fake.Hosts[0], c.m.Name, fake.Hosts[1], c.m.Name).Replace(list))
-			c.byHand = func() { c.PutFile(fake.PgHosts[1], config.VIPManagerPath, list); c.Must(procedure.ReloadConfig{}) }
+			c.byHand = func() { c.PutFile(fake.PgHosts[1], config.VIPManagerPath, list); c.Must(rollout.ReloadConfig{}) }
 		},
 		"client-rejected": func(c *remedyCase) {
 			c.WithClients(3)
@@ -399,7 +402,7 @@ func remedyCases() map[string]func(c *remedyCase) {
 			replica.VIP.Enabled = false
 		},
 		"versions-mixed": func(c *remedyCase) {
-			c.Must(procedure.PurgeCluster{})
+			c.Must(lifecycle.PurgeCluster{})
 			c.Runs("3.6.16")
 			c.UpWith()
 			c.m.Is("3.7.3")
@@ -467,7 +470,7 @@ func (c *remedyCase) execute(a advice.Command) {
 	if a.Calls("createCluster") {
 		p, known = c.Create(), true
 	} else if a.Calls("enableAuth") {
-		p, known = procedure.EnableAuth{}, true
+		p, known = auth.EnableAuth{}, true
 	}
 	require.True(c.T, known, "%v", a)
 	op := c.newRun()

@@ -23,7 +23,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/status/report"
@@ -147,7 +149,7 @@ func TestHealthLargerQuotaEndsNoSpace(t *testing.T) {
 		g.UpWith()
 		p := g.World.Machines[fake.Hosts[0]].Proc
 		p.C.DBSize, p.C.Alarms[p.ID] = 4<<20, "NOSPACE"
-		rollOut := procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}
+		rollOut := rollout.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}
 		g.Refusal(g.Operator(), rollOut, "no-alarm")
 
 		g.Write(fake.InventoryText(3, "", "        etcd_quota_backend_bytes: 8388608\n"))
@@ -165,7 +167,7 @@ func TestHealthExpiredCAIsRenewed(t *testing.T) {
 		ca, err := pki.NewCA(site.Random, time.Now().Add(time.Hour-pki.CAValidity))
 		require.NoError(g.T, errors.Join(err, pki.DirAt(site.PKI).Save(ca)))
 		g.Must(g.Create())
-		require.True(g.T, g.Must(procedure.RotateAuthority{Phase: plan.RenewCAPhase}).Plan.Empty(), "it is still valid")
+		require.True(g.T, g.Must(rotation.RotateAuthority{Phase: plan.RenewCAPhase}).Plan.Empty(), "it is still valid")
 		time.Sleep(time.Hour)
 		g.StopEtcd(fake.Hosts[:3]...)
 		require.Equal(g.T, []string{"ca-expired"}, dueIDs(g.Examine()))
@@ -221,7 +223,7 @@ func TestNoSpaceWhileOneMemberOverstatesItsUse(t *testing.T) {
 		id := g.IDOn(fake.Hosts[0])
 		g.Etcd().OverstatesUse = id
 		g.Etcd().Alarms[id] = "NOSPACE"
-		refusal := g.Refusal(g.Operator(), procedure.DisarmAlarm{}, "alarm-cause")
+		refusal := g.Refusal(g.Operator(), maintenance.DisarmAlarm{}, "alarm-cause")
 		require.Contains(g.T, refusal.Hint.String(), "release the unused space")
 		d := report.ReportOf(g.Examine()).Diagnoses[0]
 		require.Equal(g.T, []string{"etcdrill defrag -least=0", "etcdrill alarm:disarm"}, d.Remedy)

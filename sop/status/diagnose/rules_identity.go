@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -186,7 +186,7 @@ func inventoryURLsWrong(v view.View) []advice.Finding {
 	for _, h := range v.Wanted.Hosts {
 		if scheme, differs := view.OtherScheme(v, h.Name); differs {
 			f.Instruct("Set etcd_scheme: " + scheme + " in " +
-				view.FilesWithVariables(v, varname.Scheme) + ". " + procedure.SchemeIsKept + ".")
+				view.FilesWithVariables(v, varname.Scheme) + ". " + rollout.SchemeIsKept + ".")
 		}
 	}
 	if host, how := guard.OnlyOnLocalhost(v); host != "" && !v.Exists() {

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -105,7 +105,7 @@ func unfinishedRollouts(v view.View) []advice.Finding {
 	if !v.Linear || len(view.PendingChanges(v)) > 0 {
 		return nil
 	}
-	hosts := procedure.UnfinishedRollouts(v)
+	hosts := rollout.UnfinishedRollouts(v)
 	if len(hosts) == 0 {
 		return abandonedWorkingDirs(v)
 	}

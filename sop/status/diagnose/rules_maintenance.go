@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -74,7 +74,7 @@ func certificatesExpiring(v view.View) (all []advice.Finding) {
 }
 
 func rotationUnfinished(v view.View) (all []advice.Finding) {
-	for _, text := range procedure.RotationFindings(v.Admin) {
+	for _, text := range rotation.RotationFindings(v.Admin) {
 		all = append(all, advice.Finding{Message: text,
 			Advice: advice.Steps{advice.Say("Run the next phase when the clients are ready for it.")}})
 	}
@@ -148,16 +148,16 @@ func expiredCA(v view.View) []advice.Finding {
 		return nil
 	}
 	f := advice.Finding{Message: "the CA in files/pki expired at " + pki.NotAfter(v.Admin.Signer).UTC().Format(time.RFC3339),
-		Advice: advice.Steps{advice.Say(procedure.ClientsNeedRenewedCA), advice.Do().Afterwards()}}
+		Advice: advice.Steps{advice.Say(rotation.ClientsNeedRenewedCA), advice.Do().Afterwards()}}
 	for _, h := range guard.ReachableHostNames(v) {
 		if cert := guard.ServerPair(v, h).CertOnHost(v); len(cert) > 0 && !v.IsOwnCAInUse() {
 			f.Instruct("The members use another CA. Copy its files/pki from the admin host that replaced this one.")
 			return []advice.Finding{f}
 		}
 	}
-	if !procedure.CARenewable(v) {
+	if !rotation.CARenewable(v) {
 		f.Instruct("Have its issuer renew it for the same key, and put the result in files/pki/ca/ca.crt.")
-		f.Add(procedure.ClientsNeedRenewedCA)
+		f.Add(rotation.ClientsNeedRenewedCA)
 		return []advice.Finding{f}
 	}
 	f.Recommend(advice.Run(advice.TargetRotateCerts).WithValue(advice.FlagCA, string(plan.RenewCAPhase)))

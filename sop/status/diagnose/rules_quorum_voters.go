@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -45,7 +45,7 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 	}
 	needsRoot := func(s view.MemberState) bool { return s.Reachable && health.DataNeedsRoot(v, s.Host) }
 	cutOff, stopped := v.MemberStatesWhere(isCutOff), v.MemberStatesWhere(canStart)
-	allExpired := len(procedure.HostsWithExpiredCerts(v)) == len(v.Wanted.Hosts)
+	allExpired := len(rotation.HostsWithExpiredCerts(v)) == len(v.Wanted.Hosts)
 	rotate := advice.Run(advice.TargetRotateCerts)
 
 	// The first way that applies is recommended.

@@ -15,6 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -68,7 +70,7 @@ func corruptData(v view.View) (all []advice.Finding) {
 			f.Message += ", and its cause is gone"
 			f.Recommend(advice.Run(advice.TargetAlarmDisarm))
 		case slices.ContainsFunc(census.Members(v), isAlarmedAndAlive):
-			found, hint := procedure.DescribeHashes(v, f.Host)
+			found, hint := membership.DescribeHashes(v, f.Host)
 			f.Message += "; " + found
 			f.AddText(hint)
 		default:
@@ -100,7 +102,7 @@ func noSpace(v view.View) []advice.Finding {
 		f.Recommend(advice.StatusAsRoot())
 		return []advice.Finding{f}
 	}
-	if procedure.InventoryQuotaFits(v) && predict.Refusal(v, step.RollOutSettings(v)) == nil {
+	if rollout.InventoryQuotaFits(v) && predict.Refusal(v, step.RollOutSettings(v)) == nil {
 		f.Recommend(step.RollOutSettings(v), disarm)
 		return []advice.Finding{f}
 	}
@@ -118,10 +120,10 @@ func noSpace(v view.View) []advice.Finding {
 	shrink, loses := remedy.Shrink(v, 0, procedure.MaxQuotaShare)
 	f.Advise(advice.Do(shrink...).Losing(loses))
 	switch n := len(shrink); {
-	case n == 0 && procedure.InventoryQuotaFits(v):
+	case n == 0 && rollout.InventoryQuotaFits(v):
 		f.Recommend(step.RollOutSettings(v), disarm) // status says why it would be refused
 	case n == 0:
-		f.Instruct(procedure.LiveKeysAdvice(v, report))
+		f.Instruct(rollout.LiveKeysAdvice(v, report))
 	case shrink[n-1].Calls(advice.TargetDefrag):
 		f.Recommend(append(shrink, disarm)...)
 	}
@@ -135,7 +137,7 @@ func nearlyFull(v view.View) []advice.Finding {
 	}
 	l := census.MemberOn(v, r.Host).Report
 	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, textfmt.Bytes(l.DBSize), textfmt.Bytes(procedure.QuotaOfMember(v, l)))}
-	if procedure.InventoryQuotaFits(v) {
+	if rollout.InventoryQuotaFits(v) {
 		f.Recommend(step.RollOutSettings(v))
 		return []advice.Finding{f}
 	}
@@ -143,7 +145,7 @@ func nearlyFull(v view.View) []advice.Finding {
 	shrink, loses := remedy.Shrink(v, min(1000, (v.Revision()-cmp.Or(l.Compacted, 1))/10), 0.8)
 	f.Advise(advice.Do(shrink...).Losing(loses))
 	if len(shrink) == 0 {
-		f.Instruct(procedure.LiveKeysAdvice(v, l))
+		f.Instruct(rollout.LiveKeysAdvice(v, l))
 	}
 	return []advice.Finding{f}
 }

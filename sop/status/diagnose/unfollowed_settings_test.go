@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 )
 
@@ -28,7 +28,7 @@ func TestSettingsThatCannotBeFollowedAreReported(t *testing.T) {
 			unchecked := strings.Join(textfmt.Strings(diagnose.UncheckedIn(g.Examine()).Others), "\n")
 			op := g.Operator()
 			op.Runner.Waive = []string{"spare"}
-			result, _ := op.Do(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}) // only its plan matters
+			result, _ := op.Do(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}) // only its plan matters
 			warnings := strings.Join(result.Plan.WarningTexts(), "\n")
 			if row.inStatus == "" {
 				require.NotContains(t, unchecked+warnings, "has the setting")

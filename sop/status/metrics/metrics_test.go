@@ -12,7 +12,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/metrics"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -50,7 +52,7 @@ func TestMetrics(t *testing.T) {
 		"a backup": {func(g *fake.Rig) { g.Must(g.Snapshot()) }, []string{"last_proven_backup_timestamp_seconds 0"},
 			[]string{"last_backup_timestamp_seconds 0"}},
 		"a stopped member": {
-			func(g *fake.Rig) { g.Must(procedure.StopMember{Hosts: fake.Hosts[1:2]}) },
+			func(g *fake.Rig) { g.Must(maintenance.StopMember{Hosts: fake.Hosts[1:2]}) },
 			[]string{"spare_voters 0", "needs_action 1", `findings{id="member-stopped",severity="error"} 1`}, nil,
 		},
 		"a fence": {
@@ -60,10 +62,10 @@ func TestMetrics(t *testing.T) {
 			},
 			[]string{`postgres_fences{host="` + fake.PgHosts[1] + `"} 1`}, nil,
 		},
-		"a pause": {func(g *fake.Rig) { g.Must(procedure.PausePatroni{Scope: "pg-test"}) }, []string{`postgres_paused{postgres_cluster="pg-test"} 1`}, nil},
+		"a pause": {func(g *fake.Rig) { g.Must(lifecycle.PausePatroni{Scope: "pg-test"}) }, []string{`postgres_paused{postgres_cluster="pg-test"} 1`}, nil},
 		"a killed run": {
 			func(g *fake.Rig) {
-				_, _, err := g.Operator().DieAt(12, procedure.AddMember{Host: fake.Hosts[3]})
+				_, _, err := g.Operator().DieAt(12, membership.AddMember{Host: fake.Hosts[3]})
 				require.NoError(g.T, err)
 			},
 			[]string{"unfinished_runs 1"}, nil,

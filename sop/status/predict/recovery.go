@@ -6,7 +6,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -17,18 +19,18 @@ func (c checker) recovery(p plan.Procedure) *plan.Refusal {
 	var needs []plan.Safeguard
 	var canBePlanned bool
 	switch typed := p.(type) {
-	case procedure.ForgetHost:
+	case membership.ForgetHost:
 		needs = []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), engine.NoSecondCluster()}
-	case procedure.Snapshot:
+	case backup.Snapshot:
 		if canBePlanned = !readsWAL(v, typed); !canBePlanned {
 			needs = []plan.Safeguard{guard.NotManagedByKubeadm()}
 		}
-	case procedure.Restore:
+	case backup.Restore:
 		typed.Snapshot = expectedSnapshot(v, typed.File)
 		p, needs = typed, rebuildSafeguards(v)
 		canBePlanned = v.Admin.Restoring == nil || v.Admin.Restoring.Done
-	case procedure.CreateCluster:
-		needs = append(rebuildSafeguards(v), procedure.NotMovedAway(false))
+	case lifecycle.CreateCluster:
+		needs = append(rebuildSafeguards(v), lifecycle.NotMovedAway(false))
 		canBePlanned = typed.Clean != nil // otherwise it may resume a run
 	}
 	if r := c.safeguards(needs...); r != nil || !canBePlanned {
@@ -42,13 +44,13 @@ func (c checker) recovery(p plan.Procedure) *plan.Refusal {
 func rebuildSafeguards(v view.View) []plan.Safeguard {
 	return []plan.Safeguard{
 		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree(), guard.NotElsewhere(),
-		engine.NoSecondCluster(), procedure.AllStoppable(), hostsConnected(guard.ReachableHostNames(v)...),
+		engine.NoSecondCluster(), backup.AllStoppable(), hostsConnected(guard.ReachableHostNames(v)...),
 	}
 }
 
 // readsWAL reports whether the plan of a snapshot depends on WALs, which status has not read.
-func readsWAL(v view.View, p procedure.Snapshot) bool {
-	name, file := procedure.SnapshotSource(p)
+func readsWAL(v view.View, p backup.Snapshot) bool {
+	name, file := backup.SnapshotSource(p)
 	if name == "" || file != "" {
 		return p.Survivors
 	}

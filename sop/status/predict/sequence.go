@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -75,10 +75,10 @@ func isRestart(first, second advice.Command) bool {
 
 // removedBy returns the member that a call of removeMember names.
 func removedBy(v view.View, a advice.Command) (view.Member, bool) {
-	if called := procedure.MembersMatching(v, a.Operand()); len(called) == 1 {
+	if called := membership.MembersMatching(v, a.Operand()); len(called) == 1 {
 		return called[0], true
 	}
-	return procedure.MemberToRemove(v, a.Operand())
+	return membership.MemberToRemove(v, a.Operand())
 }
 
 // expectedAfter returns the members and answers that are left after a call.

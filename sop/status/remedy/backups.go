@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -47,7 +47,7 @@ func ownClusterIDs(v view.View) []uint64 {
 	if id := v.OwnClusterID(); id != 0 {
 		return []uint64{id}
 	}
-	if onHosts := procedure.OwnClusterIDs(v); len(onHosts) > 0 {
+	if onHosts := backup.OwnClusterIDs(v); len(onHosts) > 0 {
 		return onHosts
 	}
 	if seen := v.Admin.LastSeenCopy.Cluster; seen != 0 {

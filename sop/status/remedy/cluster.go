@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -66,7 +66,7 @@ func restoreRescuedSnapshot(r remains, f *advice.Finding) bool {
 // hasCurrentRescue reports whether the last snapshot is of the survivors, and none of them has written since.
 func (r remains) hasCurrentRescue() bool {
 	isRescue := r.snapshot != nil && r.snapshot.Survivor
-	return isRescue && procedure.UntouchedSince(r.view, r.snapshot.Taken)
+	return isRescue && backup.UntouchedSince(r.view, r.snapshot.Taken)
 }
 
 // restoreBestDatabase saves and restores the best copy, if no member could start with it: it has no usable

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -24,7 +25,7 @@ func Shrink(v view.View, keep int64, share float64) (remedy []advice.Command, lo
 		compacted = max(compacted, l.Compacted)
 		if quota != 0 && float64(procedure.SizeAfterDefrag(v, l)) > share*float64(quota) {
 			fits = false
-			isHopeless = isHopeless || procedure.HasTinyQuota(v, l)
+			isHopeless = isHopeless || rollout.HasTinyQuota(v, l)
 		}
 	}
 	defrag := advice.Run(advice.TargetDefrag).WithValue(advice.FlagLeast, "0")

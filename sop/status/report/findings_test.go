@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -141,7 +141,7 @@ func TestHostsWithTheSameRemedyShareOneFinding(t *testing.T) {
 		g.UpWith()
 		g.StopEtcd(fake.Hosts[:3]...)
 		time.Sleep(30 * time.Hour)
-		g.Must(procedure.StartMember{Hosts: fake.Hosts[:3]})
+		g.Must(maintenance.StartMember{Hosts: fake.Hosts[:3]})
 		text := report.ReportOf(g.Examine()).Format("PROD", false)
 		require.Equal(g.T, 1, strings.Count(text, "[tls-expiring]"), text)
 	})

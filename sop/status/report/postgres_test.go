@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 )
 
 func TestStatusHasALineForPostgres(t *testing.T) {
@@ -100,7 +100,7 @@ func TestClientStartedSinceItsFileChangedIsUpToDate(t *testing.T) {
 		g.WithClients(3)
 		replica := g.World.Machines[fake.PgHosts[1]]
 		replica.Patroni.On = false
-		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(membership.AddMember{Host: fake.Hosts[3]})
 		time.Sleep(time.Minute)
 		replica.Patroni.On, replica.Patroni.Since, replica.Patroni.Seen = true, time.Now(), time.Now()
 		r, text := g.Status(g.Operator())

@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/backupdir"
 )
 
@@ -20,7 +20,7 @@ func namesDirectory(path string) bool {
 }
 
 // nextInDirectory names the file of a snapshot whose argument is a directory. The run creates that if its parent exists.
-func nextInDirectory(s *observe.Observer, p procedure.Snapshot, began time.Time) (plan.Procedure, error) {
+func nextInDirectory(s *observe.Observer, p backup.Snapshot, began time.Time) (plan.Procedure, error) {
 	dir := p.File
 	if p.Survivors || p.From != "" {
 		return nil, fmt.Errorf("%w: -survivors and -from need a file name, and %s is a directory", plan.ErrUsage, dir)

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/target"
@@ -46,12 +46,12 @@ func ForRun(
 		Notices: notices,
 	})
 	switch p := p.(type) {
-	case procedure.Snapshot:
+	case backup.Snapshot:
 		if inDirectory {
 			return nextInDirectory(s, p, began)
 		}
 		return checkDestination(p)
-	case procedure.Restore:
+	case backup.Restore:
 		return readSnapshot(p), nil
 	}
 	return p, err
@@ -78,7 +78,7 @@ func historyFor(s *observe.Observer, name string) journal.History {
 }
 
 // checkDestination requires the snapshot's directory, and notes whether the file exists.
-func checkDestination(p procedure.Snapshot) (plan.Procedure, error) {
+func checkDestination(p backup.Snapshot) (plan.Procedure, error) {
 	if p.Keep > 0 {
 		return nil, fmt.Errorf("%w: -keep needs a directory, such as backups/", plan.ErrUsage)
 	}
@@ -93,7 +93,7 @@ func checkDestination(p procedure.Snapshot) (plan.Procedure, error) {
 }
 
 // readSnapshot adds what the file contains, or why it cannot be restored. The plan refuses then.
-func readSnapshot(p procedure.Restore) procedure.Restore {
+func readSnapshot(p backup.Restore) backup.Restore {
 	var err error
 	if p.Snapshot, err = snapshotfile.ReadSnapshot(p.File); err != nil {
 		p.Problem = err.Error()

@@ -17,7 +17,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 )
@@ -123,15 +126,15 @@ func RunCommand(t *testing.T, g *Cluster, c rig.Command) rig.Outcome {
 
 // Create returns createCluster with a fixed token.
 func Create(token string) plan.Procedure {
-	return procedure.CreateCluster{Token: "etcd-20260101T000000Z-" + token, Stamp: plan.Stamp(time.Now())}
+	return lifecycle.CreateCluster{Token: "etcd-20260101T000000Z-" + token, Stamp: plan.Stamp(time.Now())}
 }
 
 // CreateWithNewToken returns createCluster as the command builds it, with a new token.
-func CreateWithNewToken(t *testing.T, clean, safeguard *bool) procedure.CreateCluster {
+func CreateWithNewToken(t *testing.T, clean, safeguard *bool) lifecycle.CreateCluster {
 	t.Helper()
 	token, err := config.NewToken(time.Now(), rand.Reader)
 	require.NoError(t, err)
-	return procedure.CreateCluster{Clean: clean, Safeguard: safeguard, Token: token, Stamp: plan.Stamp(time.Now())}
+	return lifecycle.CreateCluster{Clean: clean, Safeguard: safeguard, Token: token, Stamp: plan.Stamp(time.Now())}
 }
 
 // EnsureCluster creates the cluster if it does not exist.
@@ -144,20 +147,20 @@ func EnsureCluster(t *testing.T, g *Cluster) {
 
 // Remove returns removeMember for a host.
 func Remove(name string) plan.Procedure {
-	return procedure.RemoveMember{Host: name, Stamp: plan.Stamp(time.Now())}
+	return membership.RemoveMember{Host: name, Stamp: plan.Stamp(time.Now())}
 }
 
 // Destroy returns destroyCluster.
-func Destroy() procedure.DestroyCluster {
-	return procedure.DestroyCluster{Stamp: plan.Stamp(time.Now())}
+func Destroy() lifecycle.DestroyCluster {
+	return lifecycle.DestroyCluster{Stamp: plan.Stamp(time.Now())}
 }
 
 // Restore returns the procedure as the command builds it, with a new token.
-func Restore(t *testing.T, file string) procedure.Restore {
+func Restore(t *testing.T, file string) backup.Restore {
 	t.Helper()
 	token, err := config.NewRestoreToken(time.Now(), rand.Reader)
 	require.NoError(t, err)
-	p := procedure.Restore{File: file, Since: time.Now(), Token: token, Stamp: plan.Stamp(time.Now())}
+	p := backup.Restore{File: file, Since: time.Now(), Token: token, Stamp: plan.Stamp(time.Now())}
 	if p.Snapshot, err = snapshotfile.ReadSnapshot(file); err != nil {
 		p.Problem = err.Error()
 	}
@@ -165,7 +168,7 @@ func Restore(t *testing.T, file string) procedure.Restore {
 }
 
 // Upgrade returns the upgrade to a version.
-func Upgrade(version string) plan.Procedure { return procedure.Upgrade{Version: version} }
+func Upgrade(version string) plan.Procedure { return maintenance.Upgrade{Version: version} }
 
 // Titles returns the title of each step.
 func Titles(steps []result.Step) []string {

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -90,7 +90,7 @@ func TestUnreadScopeStartsNothing(t *testing.T) {
 	onSite(t, 1, func(s *site) {
 		replica := s.Clusters[0].Machines[2]
 		replica.StopPatroni()
-		require.NoError(s.T, s.run(procedure.StopCluster{}))
+		require.NoError(s.T, s.run(lifecycle.StopCluster{}))
 		var failsUntil time.Time
 		s.atFirst(plan.ActRemoveFile, func() { failsUntil = time.Now().Add(5 * time.Second) })
 		s.World.Hazards = func(_, what string) fake.Fault {
@@ -99,7 +99,7 @@ func TestUnreadScopeStartsNothing(t *testing.T) {
 			}
 			return fake.Fault{}
 		}
-		require.NoError(s.T, s.run(procedure.StartCluster{}))
+		require.NoError(s.T, s.run(lifecycle.StartCluster{}))
 		require.False(s.T, replica.Patroni.On)
 	})
 }

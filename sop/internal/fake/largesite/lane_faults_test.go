@@ -12,7 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -115,7 +116,7 @@ func TestKilledInLanesAndRepeated(t *testing.T) {
 		},
 		"disarmAlarm": func(s *site) func() plan.Procedure {
 			s.Etcd().Alarms[s.IDOn(fake.Hosts[0])] = "NOSPACE"
-			return func() plan.Procedure { return procedure.DisarmAlarm{} }
+			return func() plan.Procedure { return maintenance.DisarmAlarm{} }
 		},
 	} {
 		titles := []string{"start PostgreSQL if it may have the newest data", "promote it unless it is the primary", "resume Patroni of pg-001"}
@@ -143,7 +144,7 @@ func TestHostDiesWhileItIsFenced(t *testing.T) {
 		s.Etcd().Alarms[s.IDOn(fake.Hosts[0])] = "NOSPACE"
 		s.CutPowerOfDatabases()
 		s.atStep(plan.StepTagPatroni, func() { s.Clusters[2].Machines[2].On = false })
-		require.Error(s.T, s.run(procedure.DisarmAlarm{}))
+		require.Error(s.T, s.run(maintenance.DisarmAlarm{}))
 		s.requirePrimaries(s.Clusters[:2])
 		require.Empty(s.T, s.Clusters[2].Leader, "only the cluster of that host waits for the next run")
 	})
@@ -164,9 +165,9 @@ func TestDeadHostStartsNoStoppedCluster(t *testing.T) {
 	onSite(t, 6, func(s *site) {
 		s.stopOdd()
 		s.Pass(time.Minute)
-		require.NoError(s.T, s.run(procedure.StopCluster{}))
+		require.NoError(s.T, s.run(lifecycle.StopCluster{}))
 		s.odd().Machines[2].PowerOff()
-		s.T.Log(s.run(procedure.StartCluster{}))
+		s.T.Log(s.run(lifecycle.StartCluster{}))
 		s.requirePrimaries(s.others())
 		require.Empty(s.T, s.odd().Leader)
 	})

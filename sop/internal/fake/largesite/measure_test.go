@@ -23,7 +23,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 )
@@ -132,22 +136,22 @@ func (s *site) capture() (err error) {
 	return err
 }
 
-func (s *site) addMember() error { return s.run(procedure.AddMember{Host: fake.Hosts[3]}) }
+func (s *site) addMember() error { return s.run(membership.AddMember{Host: fake.Hosts[3]}) }
 
-func (s *site) restart() error { return s.run(procedure.Restart{Since: time.Now()}) }
+func (s *site) restart() error { return s.run(maintenance.Restart{Since: time.Now()}) }
 
 func (s *site) stopAndStart() error {
-	if err := s.run(procedure.StopCluster{}); err != nil {
+	if err := s.run(lifecycle.StopCluster{}); err != nil {
 		return err
 	}
 	s.CutPowerOfDatabases()
-	return s.run(procedure.StartCluster{})
+	return s.run(lifecycle.StartCluster{})
 }
 
 func (s *site) powerCut() error {
 	s.StopEtcd(fake.Hosts[:3]...)
 	s.CutPowerOfDatabases()
-	return s.run(procedure.StartMember{Hosts: fake.Hosts[:3]})
+	return s.run(maintenance.StartMember{Hosts: fake.Hosts[:3]})
 }
 
 func (s *site) restore() error {
@@ -181,15 +185,15 @@ func otherCommands() []command {
 	return []command{
 		{"status-in-outage", (*site).statusInOutage},
 		{"removeMember", func(s *site) error {
-			s.Must(procedure.AddMember{Host: fake.Hosts[3]})
-			return s.run(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: stamp})
+			s.Must(membership.AddMember{Host: fake.Hosts[3]})
+			return s.run(membership.RemoveMember{Host: fake.Hosts[3], Stamp: stamp})
 		}},
 		{"replaceMember", func(s *site) error {
-			return s.run(procedure.ReplaceMember{Old: fake.Hosts[2], New: fake.Hosts[3], Stamp: stamp})
+			return s.run(membership.ReplaceMember{Old: fake.Hosts[2], New: fake.Hosts[3], Stamp: stamp})
 		}},
-		{"migrate", func(s *site) error { return s.run(procedure.Migrate{Hosts: fake.Hosts[3:6], Stamp: stamp}) }},
-		{"reloadConfig", func(s *site) error { return s.run(procedure.ReloadConfig{}) }},
-		{"rotateCerts", func(s *site) error { return s.run(procedure.RotateCerts{Since: time.Now()}) }},
+		{"migrate", func(s *site) error { return s.run(membership.Migrate{Hosts: fake.Hosts[3:6], Stamp: stamp}) }},
+		{"reloadConfig", func(s *site) error { return s.run(rollout.ReloadConfig{}) }},
+		{"rotateCerts", func(s *site) error { return s.run(rotation.RotateCerts{Since: time.Now()}) }},
 		{"snapshot", func(s *site) error { return s.run(s.Snapshot()) }},
 	}
 }
@@ -200,7 +204,7 @@ func (s *site) statusInOutage() error {
 	s.StopEtcd(fake.Hosts[:3]...)
 	s.CutPowerOfDatabases()
 	require.Error(s.T, s.status())
-	s.Must(procedure.StartMember{Hosts: fake.Hosts[:3]})
+	s.Must(maintenance.StartMember{Hosts: fake.Hosts[:3]})
 	return nil
 }
 

@@ -18,7 +18,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/output/describe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -145,13 +147,13 @@ func TestStartClusterLeavesAStoppedClusterAlone(t *testing.T) {
 			require.True(s.T, m.Patroni.Down, m.Name)
 		}
 		require.Contains(s.T, s.text(), "pg-005 was stopped before stopCluster, and stays stopped and paused")
-		require.NoError(s.T, s.run(procedure.StartCluster{}))
+		require.NoError(s.T, s.run(lifecycle.StartCluster{}))
 		require.Empty(s.T, s.odd().Leader, "a second run does not start it either")
 
 		for _, m := range s.odd().Machines {
 			m.StartPatroni()
 		}
-		require.NoError(s.T, s.run(procedure.StartCluster{}))
+		require.NoError(s.T, s.run(lifecycle.StartCluster{}))
 		s.requirePrimaries(s.Clusters)
 	})
 }
@@ -217,7 +219,7 @@ func TestFailoverDuringTheUpdateOfClients(t *testing.T) {
 				s.ShortenPatroniLists(m.Name)
 			}
 		}
-		require.ErrorContains(s.T, s.run(procedure.ReloadConfig{}), "pg-005")
+		require.ErrorContains(s.T, s.run(rollout.ReloadConfig{}), "pg-005")
 		for _, pg := range s.others() {
 			require.Contains(s.T, pg.Machines[0].Patroni.Read, fake.Hosts[2], pg.Name)
 		}
@@ -246,7 +248,7 @@ func TestAlarmOnManyClusters(t *testing.T) {
 	onSite(t, manyClusters, func(s *site) {
 		s.Etcd().Alarms[s.IDOn(fake.Hosts[0])] = "NOSPACE"
 		s.CutPowerOfDatabases()
-		require.NoError(s.T, s.run(procedure.DisarmAlarm{}))
+		require.NoError(s.T, s.run(maintenance.DisarmAlarm{}))
 		s.requirePrimaries(s.Clusters)
 		require.LessOrEqual(s.T, s.cost.Lines, 60)
 	})

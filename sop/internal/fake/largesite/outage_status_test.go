@@ -11,7 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -68,7 +68,7 @@ var outages = map[string]func(*site){
 		s.eachHost((*fake.Machine).PowerOff)
 	},
 	"a planned outage": func(s *site) {
-		s.Must(procedure.StopCluster{})
+		s.Must(lifecycle.StopCluster{})
 		s.CutPowerOfDatabases()
 	},
 }

@@ -19,7 +19,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/status/report"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -48,11 +51,11 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 	}{
 		{"restart without data", 1, plan.RuleKeepCopies, "member-data", "data-not-on-disk", func(g *fake.Rig) plan.Procedure {
 			emptied(g)
-			return procedure.Restart{Since: time.Now()}
+			return maintenance.Restart{Since: time.Now()}
 		}},
 		{"restart with another directory", 3, plan.RuleKeepCopies, "member-data", "data-not-on-disk", func(g *fake.Rig) plan.Procedure {
 			g.EditConf(a, config.DefaultDataDir, "/data/other")
-			return procedure.Restart{Since: time.Now()}
+			return maintenance.Restart{Since: time.Now()}
 		}},
 		{"stop without data", 1, plan.RuleKeepCopies, "last-copy", "data-not-on-disk", func(g *fake.Rig) plan.Procedure {
 			emptied(g)
@@ -67,11 +70,11 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 		{"start in another history", 3, plan.RuleKeepCopies, "last-copy", "split-cluster", func(g *fake.Rig) plan.Procedure {
 			g.StopEtcd(a)
 			g.Etcd().Applied[g.IDOn(a)] += 100
-			return procedure.StartMember{Hosts: []string{a}}
+			return maintenance.StartMember{Hosts: []string{a}}
 		}},
 		{"forget a serving majority", 3, plan.RuleOneCluster, "second-cluster", "cluster-unreachable", func(g *fake.Rig) plan.Procedure {
 			cutOff(g)
-			return procedure.ForgetHost{Hosts: []string{b, c}}
+			return membership.ForgetHost{Hosts: []string{b, c}}
 		}},
 		{"create beside a serving majority", 3, plan.RuleOneCluster, "second-cluster", "cluster-unreachable", func(g *fake.Rig) plan.Procedure {
 			cutOff(g)
@@ -88,12 +91,12 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 		}},
 		{"restart with the default directory", 1, plan.RuleKeepCopies, "member-data", "data-not-on-disk", func(g *fake.Rig) plan.Procedure {
 			g.EditConf(a, "data-dir:", "# data-dir:")
-			return procedure.Restart{Since: time.Now()}
+			return maintenance.Restart{Since: time.Now()}
 		}},
 		{"a leader that has lost writes", 3, plan.RuleAgreedSource, "same-hash", "data-corrupt", func(g *fake.Rig) plan.Procedure {
 			g.Lead(a)
 			losesWrites(g, b)
-			return procedure.MoveLeadership{To: b}
+			return maintenance.MoveLeadership{To: b}
 		}},
 		{"a backup without a majority", 2, plan.RuleAgreedSource, "same-hash", "data-corrupt", func(g *fake.Rig) plan.Procedure {
 			g.Corrupt(b)
@@ -133,7 +136,7 @@ func TestMemberThatLostWritesIsAvoidedAndRebuilt(t *testing.T) {
 		losesWrites(g, wrong)
 		require.NotContains(g.T, g.Must(g.Snapshot()).View.Admin.Snapshot.From, wrong)
 		leader, _ := v.Leader()
-		require.Contains(g.T, g.Ending(procedure.MoveLeadership{From: v.HostOf(leader)}), "NOT safe to walk away: the goal is reached")
+		require.Contains(g.T, g.Ending(maintenance.MoveLeadership{From: v.HostOf(leader)}), "NOT safe to walk away: the goal is reached")
 		require.NotEqual(g.T, first.ID, g.Etcd().Leader)
 		require.Equal(g.T, []string{"removeMember " + wrong, "addMember " + wrong}, g.FollowAdvice())
 	})
@@ -143,9 +146,9 @@ func TestConsentNamesTheLastCopy(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.StopEtcd(fake.Hosts[2])
-		require.Nil(g.T, g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}).Plan.Consent, "a dead member of a healthy cluster")
+		require.Nil(g.T, g.Must(membership.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}).Plan.Consent, "a dead member of a healthy cluster")
 		g.StopEtcd(fake.Hosts[0], fake.Hosts[1])
-		require.Contains(g.T, strings.Join(g.Must(procedure.PurgeCluster{Since: time.Now()}).Plan.Consent.Lines(), "\n"), "LAST COPY")
+		require.Contains(g.T, strings.Join(g.Must(lifecycle.PurgeCluster{Since: time.Now()}).Plan.Consent.Lines(), "\n"), "LAST COPY")
 	})
 }
 
@@ -164,8 +167,8 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 				lost := s.keysOn(anywhere) &^ s.agreedKeys()
 				require.NotZero(g.T, lost)
 				for _, p := range []plan.Procedure{
-					procedure.RemoveMember{Host: only, Stamp: fake.StampNow()},
-					procedure.ReplaceMember{Old: only, New: fake.Hosts[3], Stamp: fake.StampNow()},
+					membership.RemoveMember{Host: only, Stamp: fake.StampNow()},
+					membership.ReplaceMember{Old: only, New: fake.Hosts[3], Stamp: fake.StampNow()},
 					fake.OneStep(func(view.View) plan.Step {
 						return plan.Step{ID: plan.StepSetAsideData, Title: "set aside", Host: only, Act: plan.On{Host: only, Act: host.SetAside{Path: s.dataDir, Stamp: fake.StampNow()}}, Until: guard.DirEmpty(only, s.dataDir)}
 					}),
@@ -195,7 +198,7 @@ func TestChosenCopyMustExist(t *testing.T) {
 		g.WipeData(fake.Hosts[2])
 		for from, safeguard := range map[string]string{fake.Hosts[5]: "known-host", fake.Hosts[0] + ":db": "known-host", fake.Hosts[2]: "survivors",
 			fake.Hosts[0] + ":" + view.BackendPath(config.DefaultDataDir): "stopped"} {
-			g.Refusal(g.Operator(), procedure.Snapshot{File: g.Dir + "/s.db", Since: time.Now(), From: from}, safeguard)
+			g.Refusal(g.Operator(), backup.Snapshot{File: g.Dir + "/s.db", Since: time.Now(), From: from}, safeguard)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -150,7 +150,7 @@ func (s *life) watchData(o *outcome) (check func()) {
 		if len(slices.DeleteFunc(s.serving(), cutOff)) > max(1, len(served)) && findable {
 			s.violates(oneServing, "after %s", p)
 		}
-		if saving, ok := p.(procedure.Snapshot); ok && saving.From == "" && !saving.Exists {
+		if saving, ok := p.(backup.Snapshot); ok && saving.From == "" && !saving.Exists {
 			if _, err := os.Stat(saving.File); err == nil && agreed&^keysInFile(saving.File) != 0 {
 				s.violates(keepsWrites, "the backup lacks keys that the majority has")
 			}
@@ -173,7 +173,7 @@ func (s *life) keysToRestore(o *outcome) keySet {
 	case !o.Calls(advice.TargetRestore):
 		return 0
 	case strings.HasSuffix(o.Operand(), "/"):
-		restore, _ := plan.ProcedureAs[procedure.Restore](o.procedure)
+		restore, _ := plan.ProcedureAs[backup.Restore](o.procedure)
 		return keysInFile(restore.File)
 	}
 	return keysInFile(o.Operand())

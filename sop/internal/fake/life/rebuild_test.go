@@ -14,7 +14,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
+	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -26,7 +28,7 @@ func run(g *fake.Rig, p plan.Procedure) {
 	g.Settle()
 }
 
-func rebuild(g *fake.Rig) procedure.CreateCluster {
+func rebuild(g *fake.Rig) lifecycle.CreateCluster {
 	p := g.Create()
 	p.Clean = new(true)
 	return p
@@ -177,7 +179,7 @@ func TestARebuildInPigstysLayoutAdmitsTheSameCallers(t *testing.T) {
 func TestOnlyRootsKeyIsGivenToEtcd(t *testing.T) {
 	testenv.Slow(t)
 	onSite(t, pigstySite(ownCA, false), func(g *fake.Rig) {
-		add, m := procedure.AddMember{Host: fake.Hosts[3]}, g.World.Machines[fake.Hosts[3]]
+		add, m := membership.AddMember{Host: fake.Hosts[3]}, g.World.Machines[fake.Hosts[3]]
 		lay(m, config.ServerKeyPath, access{"root", "postgres", 0o640}, []byte("PostgreSQL's"))
 		_, err := g.Operator().Do(add)
 		require.ErrorContains(g.T, err, "Another program may use it")
@@ -195,7 +197,7 @@ func TestARenewalNamesTheOtherUsersOfACertificate(t *testing.T) {
 	s.Key = access{"root", sharedGroup, 0o640}
 	onSite(t, s, func(g *fake.Rig) {
 		g.World.Machines[members[1]].Replace(config.PatroniPath, "ssl_cert_file: "+config.ServerCertPath, "ssl_cert_file: /pg/own.crt")
-		p := procedure.RotateCerts{Since: time.Now()}
+		p := rotation.RotateCerts{Since: time.Now()}
 		ending := strings.Join(strings.Fields(g.Ending(p)), " ")
 		require.Regexp(g.T, "PostgreSQL on .* keeps the old certificate until it is reloaded", ending)
 		require.Contains(g.T, ending, members[0])

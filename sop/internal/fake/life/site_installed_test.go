@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/pki"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 )
 
 // This file generates a site, and builds it as an installer would: without any procedure.
@@ -150,7 +150,7 @@ func (s installation) build(g *fake.Rig) {
 	g.Settle()
 	if s.Logins {
 		g.Ask("pg_etcd_password: hush")
-		g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		g.MustAs(g.AsRoot(), auth.EnableAuth{})
 		g.Settle()
 	}
 	require.Empty(g.T, g.LockedOutClients())

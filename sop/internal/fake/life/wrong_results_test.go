@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
+	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -62,7 +62,7 @@ func TestOracleAllowsOnlyTheAnnouncedLoss(t *testing.T) {
 		s.written++
 		allows := func(pl plan.Plan, asked ...plan.Consent) bool {
 			s.failure, s.givenUp = nil, 0
-			s.judgeLoss(before, procedure.Restart{}, pl, asked)
+			s.judgeLoss(before, maintenance.Restart{}, pl, asked)
 			return s.failure == nil
 		}
 		for _, h := range []string{only, other} {
