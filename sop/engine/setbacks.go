@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -24,7 +25,7 @@ var errPlanAgain = errors.New("plan again")
 
 // planAgainOrFail ends a run in which a step has failed.
 func (r *run) planAgainOrFail(ctx context.Context, failed error) error {
-	s, found := errors.AsType[setback](failed)
+	s, found := setbackIn(failed)
 	if !found || ctx.Err() != nil {
 		return r.recordFailure(failed)
 	}
@@ -36,7 +37,7 @@ func (r *run) planAgainOrFail(ctx context.Context, failed error) error {
 }
 
 func isSetback(err error) bool {
-	_, found := errors.AsType[setback](err)
+	_, found := setbackIn(err)
 	return found
 }
 
@@ -77,4 +78,24 @@ func (s *runState) attemptsThatFailed() map[view.Attempt]bool {
 		all[attempt.(view.Attempt)] = true
 	}
 	return all
+}
+
+func setbackIn(err error) (s setback, found bool) {
+	if s, found = errors.AsType[setback](err); found {
+		return s, true
+	}
+	donor, found := errors.AsType[donorError](err)
+	return failedDonor{donor}, found
+}
+
+// A failedDonor is the setback of a copy of the data that gave no valid snapshot.
+type failedDonor struct{ donorError }
+
+// ruleOut keeps the donor's first failure for later Views.
+func (e failedDonor) ruleOut(s *runState) (next string, ok bool) {
+	if s.failedDonors[e.host] != "" {
+		return "", false
+	}
+	s.failedDonors[e.host] = textfmt.FirstLine(e.Error())
+	return "the data on " + e.host + " cannot be used, trying another member", true
 }

@@ -11,7 +11,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -122,12 +121,3 @@ func withDonor(err error, name string, isChosen bool) error {
 
 func (e donorError) Error() string { return e.err.Error() }
 func (e donorError) Unwrap() error { return e.err }
-
-// ruleOut makes a donorError a setback. It keeps the donor's first failure for later Views.
-func (e donorError) ruleOut(s *runState) (next string, ok bool) {
-	if s.failedDonors[e.host] != "" {
-		return "", false
-	}
-	s.failedDonors[e.host] = textfmt.FirstLine(e.Error())
-	return "the data on " + e.host + " cannot be used, trying another member", true
-}
