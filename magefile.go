@@ -21,7 +21,7 @@ import (
 //mage:multiline
 
 // Each target is declared in sop/target. The procedures are in sop/procedure, in files
-// such as add_member.go. The code of the other targets is listed in cmd/cli/program.go.
+// such as membership/add_member.go. The code of the other targets is listed in cmd/cli/program.go.
 
 func init() {
 	if len(os.Args) == 1 {

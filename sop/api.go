@@ -113,7 +113,7 @@ func StandardDeadlines() Deadlines { return plan.StandardDeadlines() }
 // the others do not get a record that it failed to store.
 func Tee(first Journal, others ...Journal) Journal { return journal.Tee(first, others...) }
 
-// Built-in procedures. Package sop/procedure has all of them.
+// Built-in procedures. The folders of sop/procedure have all of them.
 type (
 	AddMember      = membership.AddMember
 	CreateCluster  = lifecycle.CreateCluster

@@ -32,7 +32,7 @@
 // # Running a procedure
 //
 // A [Site] says where the inventory is and how hosts and members are reached. A [Runner] runs a
-// procedure on it, such as [AddMember]; package sop/procedure has the others. See
+// procedure on it, such as [AddMember]; the folders of sop/procedure have the others. See
 // the example of Runner.Do. Package sop/status/diagnose finds what the command status prints.
 //
 // Procedures are idempotent. After an interrupted run, the same procedure plans the remaining

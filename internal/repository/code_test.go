@@ -277,8 +277,8 @@ func TestOneProcedurePerFile(t *testing.T) {
 			}
 			found++
 			name := receiver(fn)
-			if want := "sop/procedure/" + snake(name) + ".go"; f.path != want {
-				v.add(f, fn, "procedure %s belongs into %s: who looks for a procedure finds it by its name", name, want)
+			if want := snake(name) + ".go"; !strings.HasPrefix(f.dir, "sop/procedure") || path.Base(f.path) != want {
+				v.add(f, fn, "procedure %s belongs into a %s under sop/procedure: who looks for a procedure finds it by its name", name, want)
 			}
 		}
 	}

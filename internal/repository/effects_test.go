@@ -11,7 +11,7 @@ import (
 func testsOfActionTypes() exceptions {
 	all := exceptions{}
 	for reason, names := range map[string]string{
-		"it executes the action, or makes what the action writes": "execute callVoter resolveHostAction renderOwnFile " +
+		"it executes the action, or makes what the action writes": "Execute callVoter resolveHostAction renderOwnFile " +
 			"keepsAccess prepareTLSWrite writtenSettingsFile recordChange runFinalStep withOutputs",
 		"it checks, stores or replaces the action's own fields": "checkOpaqueActions withoutEstimates resolvedValues Record " +
 			"manualCommands Plan expelling believing RenewCerts RepairTLS SkipReason",

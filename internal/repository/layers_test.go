@@ -13,7 +13,7 @@ import (
 // groups lists the folders of the layers, in the root or under internal. The packages in one may import those in the folders after it.
 var groups = map[string][]string{
 	"sop": {
-		"fake", "output", "status", "engine", "target", "procedure", "observe", "step", "logins", "state", "health",
+		"fake", "output", "status", "engine", "rules", "target", "procedure", "observe", "facts", "step", "logins", "state", "health",
 		"recovery", "guard", "plan", "view", "postgres", "advice", "etcd", "system", "text", "memo",
 	},
 	"scenarios": {"runs", "suite", "execute", "scenario", "judge", "rig", "result", "moment"},
@@ -29,9 +29,14 @@ var layers = map[string]map[string][]string{
 		"recovery": {"guard"}, "logins": {"health"}, "step": {"logins", "recovery"},
 		"snapshotfile": {"view"}, "journal": {"plan"}, "backupdir": {"snapshotfile"},
 		"statedir": {"health", "journal", "backupdir"},
-		"observe":  {"statedir"}, "engine": {"procedure", "observe"}, "procedure": {"step", "journal", "snapshotfile"},
-		"target": {"procedure"}, "builder": {"observe", "target"}, "predict": {"builder", "engine"}, "remedy": {"predict"},
-		"diagnose": {"remedy"}, "report": {"diagnose"}, "metrics": {"report"}, "describe": {"report"}, "output": {"describe"},
+		"facts":    {"health"}, "ask": {"facts"}, "observe": {"statedir", "ask"},
+		"procedure": {"step", "journal", "snapshotfile"}, "auth": {"procedure"}, "backup": {"procedure"}, "lifecycle": {"auth"},
+		"maintenance": {"procedure"}, "membership": {"procedure"}, "rollout": {"procedure"}, "rotation": {"procedure"},
+		"wayback": {"backup", "lifecycle", "maintenance", "membership", "rollout", "rotation"},
+		"rules":   {"procedure", "facts"}, "perform": {"rules", "observe"}, "runnotes": {"rules", "observe"},
+		"engine": {"perform", "runnotes"},
+		"target": {"wayback"}, "builder": {"observe", "target"}, "predict": {"builder", "engine"}, "remedy": {"predict"},
+		"clientadvice": {"remedy"}, "diagnose": {"clientadvice"}, "report": {"diagnose"}, "metrics": {"report"}, "describe": {"report"}, "output": {"describe"},
 		"fake": {"output"}, "life": {"fake"}, "viewtest": {"view"},
 	},
 	"scenarios": {

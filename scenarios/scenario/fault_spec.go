@@ -99,6 +99,8 @@ func (spec FaultSpec) parse(procedure Procedure) ([]Strike, error) {
 		return nil, err
 	}
 	s := Strike{Fault: kind.build(cmp.Or(target, fault.Leader), v), Perhaps: v.options[optionalOption].word == "true"}
+	isOfStrike := func(o FaultOption) bool { return o.Name == optionalOption || o.Value == "" }
+	s.Named = NamedFault{Kind: name, Value: value, Target: target, Options: slices.DeleteFunc(slices.Clone(spec.Options), isOfStrike)}
 	if s.At, err = kind.parseMoment(step, procedure); err != nil {
 		return nil, err
 	}

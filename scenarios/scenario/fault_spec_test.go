@@ -133,7 +133,7 @@ func TestEveryKindOfFaultCanBeWrittenAgain(t *testing.T) {
 		require.Equal(t, strikes[0].At, again[0].At, written.Text)
 	}
 	_, err := SpecOf(Strike{Fault: fault.Waste(1)})
-	require.ErrorContains(t, err, "no fault spec can say")
+	require.ErrorContains(t, err, "is not from a fault spec")
 }
 
 func TestManualNamesEveryTerm(t *testing.T) {

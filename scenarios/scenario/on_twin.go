@@ -120,7 +120,7 @@ func (s Scenario) whyNotOnTwin(g *inventory.Group) string {
 	}
 	for _, k := range s.Strikes {
 		switch kind := k.Fault.Kind(); {
-		case ownPorts && (slices.Contains(faultsOnDefaultPorts, kind) || strings.Contains(k.Fault.Source(), ":2379")):
+		case ownPorts && (slices.Contains(faultsOnDefaultPorts, kind) || k.Named.hasValueWith(":2379")):
 			return fmt.Sprintf("its fault %q needs the ports 2379 and 2380", kind)
 		case ownDirs && slices.Contains(faultsOnDefaultDir, kind):
 			return fmt.Sprintf("its fault %q needs the data directory %s", kind, config.DefaultDataDir)

@@ -183,6 +183,8 @@ func EtcdVersions(s Scenario) []string {
 type Strike struct {
 	At    moment.At // zero means before the procedure begins
 	Fault fault.Fault
+	// Named is the same fault as a scenario file has it. It is zero if the fault was built in Go.
+	Named NamedFault
 	// For removes the fault after this duration, while the procedure continues. At the latest,
 	// the fault is removed when the etcdrill process has exited.
 	For time.Duration

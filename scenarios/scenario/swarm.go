@@ -39,12 +39,14 @@ func AddRandomFaults(s Scenario, random *rand.Rand, steps []string, suffers func
 	}
 	kinds := slices.DeleteFunc(SupportedKinds(suffers), func(k search.Kind) bool { return !k.FitsAnyStep() })
 	for range 1 + random.IntN(3) {
-		at, f := moment(), faultOfKind(kinds[random.IntN(len(kinds))])
-		s.Strikes = append(s.Strikes, Strike{At: at, Fault: f, For: time.Second + time.Duration(random.IntN(2000))*time.Millisecond})
+		at := moment()
+		strike := faultOfKind(kinds[random.IntN(len(kinds))]).At(at)
+		strike.For = time.Second + time.Duration(random.IntN(2000))*time.Millisecond
+		s.Strikes = append(s.Strikes, strike)
 	}
 	s.Ending = Survives(SameAgain)
 	if random.IntN(2) == 0 {
-		s.Strikes = append(s.Strikes, Strike{At: moment(), Fault: fault.KillOperator()})
+		s.Strikes = append(s.Strikes, NamedFault{Kind: "kill-operator"}.At(moment()))
 		s.Ending.MayDie = true
 	}
 	s.Free = true
@@ -53,14 +55,12 @@ func AddRandomFaults(s Scenario, random *rand.Rand, steps []string, suffers func
 
 // SupportedKinds returns the faults of searches and swarms that a lab supports.
 func SupportedKinds(supports func(fault.Fault) bool) []search.Kind {
-	return slices.DeleteFunc(search.Kinds(), func(k search.Kind) bool { return !supports(faultOfKind(k)) })
+	return slices.DeleteFunc(search.Kinds(), func(k search.Kind) bool { return !supports(faultOfKind(k).Strike().Fault) })
 }
 
-func faultOfKind(k search.Kind) fault.Fault {
+func faultOfKind(k search.Kind) NamedFault {
 	name, value, _ := strings.Cut(k.Name, "=")
-	kind, _, _ := faultNamed(name)
-	v, _ := kind.parse(value, nil) // TestExploreMoments parses each
-	return kind.build(fault.Role(k.Target), v)
+	return NamedFault{Kind: name, Value: value, Target: fault.Role(k.Target)}
 }
 
 // DeriveSeed derives a scenario's own seed from the seed of the run. It is deterministic.

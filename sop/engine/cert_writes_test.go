@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -38,7 +39,7 @@ func TestKeyWithoutItsCertificate(t *testing.T) {
 	const target = "/etc/ssl/private/etcd.key"
 	linked := EditFile(C, config.ServerKeyPath, func(f *host.File) { f.Real = target })
 	write := func(v view.View, path string) error {
-		_, err := newStubRun(t, v).certRule().admit(t.Context(), v, C, host.WriteFile{Path: path, Content: other.KeyPEM})
+		_, err := newStubRun(t, v).certRule().Admit(t.Context(), v, C, host.WriteFile{Path: path, Content: other.KeyPEM})
 		return err
 	}
 	require.ErrorContains(t, write(Voters(3).Edit(pairOnC(present)).View(), config.ServerKeyPath), keyMismatch)
@@ -51,8 +52,8 @@ func TestCertificateOfAClientWithAnEncryptedKey(t *testing.T) {
 	replace := func(onHost pki.Pair, cert []byte) error {
 		v := Voters(3).Edit(pairOnC(onHost)).View()
 		rule := newStubRun(t, v).certRule()
-		rule.unsent[config.ServerCertPath], rule.purpose = cert, plan.RestoresCerts
-		_, err := rule.checkPair(t.Context(), v, guard.CertReplacement{Pair: guard.ServerPair(v, C), IsClient: true})
+		rule.Unsent[config.ServerCertPath], rule.Purpose = cert, plan.RestoresCerts
+		_, err := rule.CheckPair(t.Context(), v, guard.CertReplacement{Pair: guard.ServerPair(v, C), IsClient: true})
 		return err
 	}
 	encrypted := pki.Pair{CertPEM: present.CertPEM, KeyPEM: []byte("encrypted")}
@@ -66,7 +67,7 @@ func TestRollbackKeepsCertificateAndKeyTogether(t *testing.T) {
 	present, earlier := newPairs(t)
 	v := Voters(3).Edit(pairOnC(present)).View()
 	c := changeOnC(func(c *statedir.Change) {
-		written := []string{digestOf(TextFile(string(present.CertPEM)))}
+		written := []string{rules.DigestOf(TextFile(string(present.CertPEM)))}
 		c.Files = []statedir.ReplacedFile{{Path: config.ServerCertPath, Old: TextFile(string(earlier.CertPEM)), Written: written}}
 	})
 	acts, obstacle, err := newStubRun(t, v).rollback().undoActions(t.Context(), v, C, c)

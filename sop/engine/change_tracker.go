@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -54,7 +54,7 @@ func (ct changeTracker) effectOf(v view.View, a plan.Act) (effect, bool) {
 		return e, false
 	}
 	isUnderChange := ct.states.of(t.Host) != changeNone
-	if !isUnderChange && !isServingVoter(v, t.Host) {
+	if !isUnderChange && !rules.IsServingVoter(v, t.Host) {
 		return e, false
 	}
 	switch {
@@ -64,7 +64,7 @@ func (ct changeTracker) effectOf(v view.View, a plan.Act) (effect, bool) {
 		return e, isUnderChange
 	case plan.IsEtcdUnit(v, a):
 		e.starts = t.StartsEtcd
-		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(ct.plan).started, e.host)
+		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(rules.EffectsOf(ct.plan).Started, e.host)
 		e.stops = t.Kind == plan.ActRestartEtcd || stopsUntilLater
 		if t.Kind == plan.ActRestartEtcd && ct.startsAsBefore(v, e.host) {
 			return e, false
@@ -78,7 +78,7 @@ func (ct changeTracker) effectOf(v view.View, a plan.Act) (effect, bool) {
 		return e, e.replacesBinary
 	}
 	e.file, e.written = ct.writtenFile(v, a)
-	live, read := filesOfMember(v, e.host)[e.file]
+	live, read := rules.FilesOfMember(v, e.host)[e.file]
 	l := v.LayoutOn(e.host)
 	e.live = live
 	isDropIn := path.Dir(e.file) == l.JoinDropInDir() && e.file != l.JoinDropInPath()
@@ -92,15 +92,6 @@ func (ct changeTracker) startsAsBefore(v view.View, name string) bool {
 	_, recorded := all[name]
 	hasNoRecord := err == nil && !recorded
 	return hasNoRecord && ct.states.of(name) == changeNone && len(changedSinceStart(v, name)) == 0
-}
-
-func isServingVoter(v view.View, name string) bool {
-	if _, listed := view.MemberOnHost(v, name); !listed {
-		return false
-	}
-	s := view.MemberStateOn(v, name)
-	isVoter := s.Alive && !s.Member.Learner
-	return isVoter && s.Report.Leader != 0 && s.Unit.PID != 0
 }
 
 // replacesBinary reports whether an action that installs a program may replace etcd's.
@@ -122,48 +113,18 @@ func (ct changeTracker) writtenFile(v view.View, a plan.Act) (file, digest strin
 	if !writes || !write.Role.MayAffectStart() {
 		return "", ""
 	}
-	resolved, _ := resolveHostAction(ct.observer, a, v) // its execution reports the error
+	resolved, _ := perform.ResolveHostAction(ct.observer, a, v) // its execution reports the error
 	if w, isResolved := resolved.(host.WriteFile); isResolved {
-		return w.Path, digestOf(host.File{Exists: true, Content: w.Content})
+		return w.Path, rules.DigestOf(host.File{Exists: true, Content: w.Content})
 	}
 	return "", ""
-}
-
-// digestOf identifies the content of a file. It is empty if there is no such file.
-func digestOf(f host.File) string {
-	if !f.Exists {
-		return ""
-	}
-	return plan.Digest(string(f.Content))
-}
-
-// filesOfMember returns the files that etcd on a host is started with. A file's value is true if
-// etcd reads it at each handshake.
-func filesOfMember(v view.View, name string) map[string]bool {
-	in := view.InstallationOn(v, name)
-	unit := v.HostOrZero(name).Facts.Units[in.Unit]
-	files := map[string]bool{}
-	for _, file := range slices.Concat([]string{in.Conf, in.UnitPath(), unit.Path}, unit.EnvFiles, unit.DropIns) {
-		files[file] = false
-	}
-	for key, value := range in.Next.Values {
-		for _, file := range settings.Lookup(key).Files(value) {
-			isLive := slices.ContainsFunc([]string{"cert-file", "key-file", "crl-file"}, func(suffix string) bool {
-				return strings.HasSuffix(key, suffix)
-			})
-			files[file] = files[file] || isLive
-		}
-	}
-	delete(files, "")
-	delete(files, in.JoinDropInPath())
-	return files
 }
 
 // changedSinceStart returns the files, and the binary, that the etcd process on a host has not
 // started with.
 func changedSinceStart(v view.View, name string) (changed []string) {
 	facts, l := v.HostOrZero(name).Facts, v.LayoutOn(name)
-	for file, live := range filesOfMember(v, name) {
+	for file, live := range rules.FilesOfMember(v, name) {
 		if !live && v.ChangedSinceStart(name, file) {
 			changed = append(changed, file)
 		}
@@ -277,7 +238,7 @@ func (ct changeTracker) recordRefresh(v view.View, a plan.Refresh) error {
 	}
 	now := v.HostOrZero(a.Host).Facts.Files[plan.RefreshPath(a)]
 	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool {
-		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, digestOf(now))
+		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, rules.DigestOf(now))
 	})
 	if i < 0 {
 		return nil
@@ -286,7 +247,7 @@ func (ct changeTracker) recordRefresh(v view.View, a plan.Refresh) error {
 		return nil // its execution reports the error
 	}
 	f := &c.Files[i]
-	f.Written = append(f.Written, digestOf(now))
+	f.Written = append(f.Written, rules.DigestOf(now))
 	if old, err := plan.RefreshedContent(v, f.Old.Content, a); err == nil { // the old list does no harm either
 		f.Old.Content = old
 	}
@@ -301,14 +262,14 @@ func (ct changeTracker) recordFile(ctx context.Context, c *statedir.Change, v vi
 		return err
 	}
 	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Path == e.file })
-	if i >= 0 && slices.Contains(c.Files[i].Written, digestOf(now)) {
+	if i >= 0 && slices.Contains(c.Files[i].Written, rules.DigestOf(now)) {
 		c.Files[i].Written = append(c.Files[i].Written, e.written)
 		return nil
 	}
 	if i >= 0 {
 		c.Files = slices.Delete(c.Files, i, i+1)
 	}
-	_, isRead := filesOfMember(v, e.host)[e.file]
+	_, isRead := rules.FilesOfMember(v, e.host)[e.file]
 	isNeeded := isRead && e.file != v.LayoutOn(e.host).UnitPath() // a package's unit may stand in
 	if isNeeded && !now.Exists {
 		return nil // the member could not start without it either
@@ -341,7 +302,7 @@ func (ct changeTracker) keepBinary(ctx context.Context, v view.View, name string
 	case installed != version:
 		return "", nil
 	}
-	return version, ApplyOnHost(ctx, ct.observer, name, host.CopyProgram{From: binary, Path: kept}, v)
+	return version, perform.ApplyOnHost(ctx, ct.observer, name, host.CopyProgram{From: binary, Path: kept}, v)
 }
 
 // forgetOutdated deletes the records of earlier runs that no rollback can use any more.

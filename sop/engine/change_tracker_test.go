@@ -10,12 +10,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 func TestIsServingVoter(t *testing.T) {
-	row := Rows(t, func(v view.View) bool { return isServingVoter(v, C) })
+	row := Rows(t, func(v view.View) bool { return rules.IsServingVoter(v, C) })
 	row("a follower", Voters(3), true)
 	row("a learner", Voters(3).Learner(C), false)
 	row("a member of another cluster", Voters(3).InOtherCluster(C), false)
@@ -73,9 +74,9 @@ func TestUpdateOfTheMemberListIsNoForeignEdit(t *testing.T) {
 		situation, path, written string
 		digests                  int
 	}{
-		{"the change has written the file", config.ConfPath, digestOf(present), 2},
+		{"the change has written the file", config.ConfPath, rules.DigestOf(present), 2},
 		{"someone has edited it since", config.ConfPath, "1", 1},
-		{"the change has written a copy elsewhere", "/etc/etcd/copy", digestOf(present), 1},
+		{"the change has written a copy elsewhere", "/etc/etcd/copy", rules.DigestOf(present), 1},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			file := statedir.ReplacedFile{Path: c.path, Old: present, Written: []string{c.written}}

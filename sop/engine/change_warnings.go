@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -31,7 +32,7 @@ func editedSinceRecord(c *statedir.Change, h view.HostView) (files []string) {
 	}
 	for _, f := range c.Files {
 		now := h.Facts.Files[f.Path]
-		isKnownContent := slices.Contains(f.Written, digestOf(now)) || digestOf(now) == digestOf(f.Old)
+		isKnownContent := slices.Contains(f.Written, rules.DigestOf(now)) || rules.DigestOf(now) == rules.DigestOf(f.Old)
 		if now.Content != nil && !isKnownContent {
 			files = append(files, f.Path)
 		}
@@ -45,12 +46,12 @@ func (ct changeTracker) noRollbackWarnings(pl plan.Plan, v view.View) (warnings 
 	lastWrites := sync.OnceValue(func() map[string]time.Time {
 		return ct.observer.StateDir().History().LastFileWrites()
 	})
-	for _, name := range effectsOf(pl).started {
+	for _, name := range rules.EffectsOf(pl).Started {
 		restarts := func(s plan.Step) bool {
 			unit, _ := plan.EffectOf[plan.ChangesUnit](s.Act, v)
 			return unit.Host == name && unit.IsEtcd && unit.Starts() && s.Until(v) != nil
 		}
-		if !isServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {
+		if !rules.IsServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {
 			continue
 		}
 		h, c := v.HostOrZero(name), pendingPart(recorded[name], v, name)

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -22,11 +23,6 @@ import (
 type clientChecker struct {
 	waiter
 	accepted *hostMap[[]string] // see statedir.Change.Clients; not set for a host until they were probed
-}
-
-// clientsAccepted is the safeguard in whose name a run stops when a change locks a client out.
-func clientsAccepted() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientsAccepted})
 }
 
 // lockoutWaivers are the safeguards by whose waiver the user accepts that a client is locked out.
@@ -125,7 +121,7 @@ func hostsWithLockouts(recorded map[string]statedir.Change) []string {
 // locked out. Otherwise each rerun would lock them out of one more member.
 func (cc clientChecker) checkEarlierLockout(v view.View, name string, c statedir.Change, probes []view.ClientProbe) error {
 	if now := cc.compare(name, c.LockedOut, probes); now.rejected {
-		return plan.AsRefusal(v, clientsAccepted(), &plan.Refusal{Host: name,
+		return plan.AsRefusal(v, rules.ClientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
 			Needed: "clients that work again before another member is changed",
 			Hint: advice.Say("undo that change on every member that has it, then: %s; %s",

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
@@ -18,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -39,7 +41,7 @@ func patroniOnA(t *testing.T, endpoint string) Change {
 func TestAuthenticationThatLocksPatroniOut(t *testing.T) {
 	isRefused := func(until plan.Condition) func(view.View) bool {
 		enable := planOf(plan.Step{Act: plan.ChangeAuth{Verb: plan.TurnOn}, Until: until})
-		return func(v view.View) bool { return len(withKnownLockouts(stubProcedure{}, enable, v).Needs) > 0 }
+		return func(v view.View) bool { return len(rules.WithKnownLockouts(stubProcedure{}, enable, v).Needs) > 0 }
 	}
 	patroni := patroniOnA(t, B)
 	row := Rows(t, isRefused(notDone))
@@ -58,7 +60,9 @@ func TestClosedClientPorts(t *testing.T) {
 			v.Looks = append(v.Looks, view.Look{Host: C, Endpoint: "https://" + C + ":4001", Problem: problem})
 		}
 	}
-	closed := func(v view.View) string { return fmt.Sprint(closedClientPorts(v, C, view.InstallationOn(v, C).Next)) }
+	closed := func(v view.View) string {
+		return fmt.Sprint(rules.ClosedClientPorts(v, C, view.InstallationOn(v, C).Next))
+	}
 	row := Rows(t, closed)
 	row("it answers only on the port that stays", Voters(3).Edit(edited), "[]")
 	row("it answers on a second port", Voters(3).Edit(edited, second("")), "[4001]")
@@ -78,23 +82,25 @@ func TestPatroniWithoutExecReload(t *testing.T) {
 	reload := func(answer error) error {
 		r := newStubRun(t, Voters(1).View())
 		r.hosts[A].doErr = answer
-		return reloadPatroni(t.Context(), r.observer, plan.TellPatroni{Host: A}, r.view)
+		return perform.ReloadPatroni(t.Context(), r.observer, plan.TellPatroni{Host: A}, r.view)
 	}
 	require.NoError(t, reload(errors.New("Job type reload is not applicable for unit patroni.service.")))
-	require.ErrorAs(t, reload(errStub), &harmlessFailure{})
+	require.ErrorAs(t, reload(errStub), &perform.HarmlessFailure{})
 	require.ErrorIs(t, reload(host.ErrUnreachable), host.ErrUnreachable)
 	require.ErrorIs(t, reload(host.ErrUnknown), host.ErrUnknown)
 
 	r := newStubRun(t, Voters(1).View())
 	r.hosts[A].doErr = errors.New("Job type reload is not applicable for unit patroni.service.")
-	err := reloadForLogin(t.Context(), r.observer, plan.ReloadForLogin{TellPatroni: plan.TellPatroni{Host: A}}, r.view)
+	err := perform.ReloadForLogin(t.Context(), r.observer, plan.ReloadForLogin{TellPatroni: plan.TellPatroni{Host: A}}, r.view)
 	require.ErrorContains(t, err, "add ExecReload=")
 	require.Empty(t, r.observer.StateDir().ReadClientRecord().Patroni, "the login does not count as loaded")
 }
 
 func TestWarningOfADisabledUnit(t *testing.T) {
 	disabled := Voters(3).Edit(UnitOn(C, func(u *host.Unit) { u.Enabled = "disabled" })).View()
-	warns := func(s plan.Step) bool { return len(withDisabledUnitWarning(planOf(s), disabled).WarningTexts()) > 0 }
+	warns := func(s plan.Step) bool {
+		return len(rules.WithDisabledUnitWarning(planOf(s), disabled).WarningTexts()) > 0
+	}
 	require.True(t, warns(plan.Step{Host: C, ID: plan.StepRestart}))
 	require.True(t, warns(plan.Step{Host: B, ID: plan.StepEnableUnit}), "another unit is enabled")
 	require.False(t, warns(plan.Step{Host: C, ID: plan.StepEnableUnit}))
@@ -105,7 +111,7 @@ func TestProgramIsNotCopiedToAHostThatFails(t *testing.T) {
 	r := newStubRun(t, Voters(3).View())
 	r.hosts[C].lookErr = host.ErrUnreachable
 	a := plan.CopyProgram{FromHost: A, ToHost: C, ToPath: config.BinaryPath, Backup: host.CopyProgram{}}
-	require.ErrorIs(t, runCopyProgram(t.Context(), a, r.observer, r.view), host.ErrUnreachable)
+	require.ErrorIs(t, perform.RunCopyProgram(t.Context(), a, r.observer, r.view), host.ErrUnreachable)
 	require.Empty(t, r.hosts[C].done)
 }
 
@@ -154,5 +160,5 @@ func TestWhichPatronisVerifyCertificates(t *testing.T) {
 
 func TestNewHostOfAnUnreadableInventory(t *testing.T) {
 	v := Voters(3).Edit(func(v *view.View) { v.Inventory.Content = []byte("{") }).View()
-	require.Equal(t, v.Spec(D), newEntry(plan.EditInventory{Host: D}, v))
+	require.Equal(t, v.Spec(D), rules.NewEntry(plan.EditInventory{Host: D}, v))
 }

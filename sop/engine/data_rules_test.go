@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -283,7 +284,7 @@ func TestWhenAnOldClusterMayStillServe(t *testing.T) {
 			hide(view.HiddenPeer{Host: "db4"})(s)
 		}), false},
 	} {
-		assert.Equal(t, c.mayServe, engine.NoSecondCluster().Holds(fake.NewSketch(c.given)) != nil, c.name)
+		assert.Equal(t, c.mayServe, rules.NoSecondCluster().Holds(fake.NewSketch(c.given)) != nil, c.name)
 	}
 }
 
@@ -428,7 +429,7 @@ func TestWhatTheDataRulesWarnOf(t *testing.T) {
 		}), "db2"},
 		{"nobody answers, and a host of two has no data", func(s *sketch) { s.Stop("db1", "db2", "db3"); s.Wipe("db2"); oneOfTwo(s) }, ""},
 	} {
-		_, hosts, _ := strings.Cut(strings.TrimSuffix(engine.UnconfirmedLoss(fake.NewSketch(c.given)), " is set aside"), "the data on ")
+		_, hosts, _ := strings.Cut(strings.TrimSuffix(rules.UnconfirmedLoss(fake.NewSketch(c.given)), " is set aside"), "the data on ")
 		assert.Equal(t, c.hosts, hosts, c.name)
 	}
 }
@@ -451,8 +452,8 @@ func TestWhichWALTheNextStartWouldMiss(t *testing.T) {
 			s.Installation("db2").NextWALDir = c.next
 			s.SetData("db2", "/old", view.Identity{Member: 9, Cluster: 7})
 		})
-		assert.Equal(t, c.want, engine.UnusedWALDir(v, view.MemberStateOn(v, "db2")), c.name)
+		assert.Equal(t, c.want, rules.UnusedWALDir(v, view.MemberStateOn(v, "db2")), c.name)
 	}
 	blank := fake.NewSketch(func(s *sketch) { s.On("db4").Facts.Dirs["/wal"] = host.Dir{} })
-	assert.Empty(t, engine.UnusedWALDir(blank, view.MemberStateOn(blank, "db4")), "a host without data")
+	assert.Empty(t, rules.UnusedWALDir(blank, view.MemberStateOn(blank, "db4")), "a host without data")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -82,7 +83,7 @@ func (r *run) addFindingsToPlan(ctx context.Context) error {
 	if r.plan.Empty() {
 		return newMembersAnswer(r.procedure, r.plan, r.view)
 	}
-	plan.Warn(&r.plan, r.view, SlowDiskWarnings(r.view)...)
+	plan.Warn(&r.plan, r.view, runnotes.SlowDiskWarnings(r.view)...)
 	if !r.locksCluster() {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -134,7 +135,7 @@ func (r *run) writeAuditLine(ctx context.Context, a plan.Act) error {
 	}
 	own, stop := context.WithTimeout(context.WithoutCancel(ctx), r.observer.Deadlines[plan.Looking])
 	defer stop()
-	if err := ApplyOnHost(own, r.observer, name, host.Note{Line: line}, r.view); err != nil {
+	if err := perform.ApplyOnHost(own, r.observer, name, host.Note{Line: line}, r.view); err != nil {
 		return warn(err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -85,26 +86,26 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 	if err != nil {
 		return v
 	}
-	e := effectsOf(pl)
+	e := rules.EffectsOf(pl)
 	var takes, stops bool
 	var returning []string // hosts whose WAL has to last
 	for _, step := range pl.PendingSteps(v) {
 		t := plan.TraitsOfAction(step.Act)
-		reliesOnLinks := affectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader
-		if reliesOnLinks && !e.replacesCluster() {
+		reliesOnLinks := rules.AffectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader
+		if reliesOnLinks && !e.ReplacesCluster() {
 			takes = true
 		}
 		if plan.StopsOrRestartsEtcd(v, step.Act) && view.ReportOn(v, t.Host).Answers() {
 			stops = true
-			if e.isMeantToReturn(t.Host) || plan.TraitsOf(p).StopsCluster {
+			if e.IsMeantToReturn(t.Host) || plan.TraitsOf(p).StopsCluster {
 				returning = append(returning, t.Host)
 			}
 		}
 	}
-	if emptied := emptiedBy(v, pl.PendingSteps(v)); !e.replacesCluster() && e.ClusterRemains(v, emptied...) {
+	if emptied := rules.EmptiedBy(v, pl.PendingSteps(v)); !e.ReplacesCluster() && e.ClusterRemains(v, emptied...) {
 		v = s.CheckWrites(ctx, v, emptied)
 	}
-	if len(departuresOf(pl, v)) > 0 {
+	if len(rules.DeparturesOf(pl, v)) > 0 {
 		v = s.ListCallers(ctx, v)
 	}
 	var probing sync.WaitGroup

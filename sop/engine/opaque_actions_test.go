@@ -23,6 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -92,7 +93,7 @@ func TestPlanOfOpaqueActions(t *testing.T) {
 
 	invalid := acts{commandOn(viewtest.B), commandOn("", "true"), plan.CallEtcd{Summary: "nothing"}, plan.CallEtcd{Func: call.Func}}
 	for _, a := range invalid {
-		_, err := engine.InitialPlan(ownProcedure(func(view.View) plan.Plan { return withActs(plan.Plan{}, acts{a}) }), v)
+		_, err := rules.InitialPlan(ownProcedure(func(view.View) plan.Plan { return withActs(plan.Plan{}, acts{a}) }), v)
 		require.ErrorContains(t, err, "the plan is invalid")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -43,17 +44,17 @@ func (cc clientChecker) patronisCanReconnect(ctx context.Context, pl plan.Plan, 
 	if len(refusals) == 0 {
 		return nil
 	}
-	s := clientsAccepted()
+	s := rules.ClientsAccepted()
 	s.Holds = func(view.View) error { return refusals }
 	return []plan.Safeguard{s}
 }
 
 // endsConnections reports whether a plan has yet to restart or remove a member that serves.
 func endsConnections(pl plan.Plan, v view.View) bool {
-	started := effectsOf(pl).started
+	started := rules.EffectsOf(pl).Started
 	return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool {
 		kind := plan.KindOf(s.Act)
 		restarts := kind == plan.ActRestartEtcd || (kind == plan.ActStopEtcd && slices.Contains(started, s.Host))
-		return (restarts || kind == plan.ActRemoveMember) && isServingVoter(v, s.Host) && s.Until(v) != nil
+		return (restarts || kind == plan.ActRemoveMember) && rules.IsServingVoter(v, s.Host) && s.Until(v) != nil
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -20,9 +21,9 @@ func TestReloadThatRunsOutOfTime(t *testing.T) {
 		h.facts.Units[config.PatroniUnit] = host.Unit{Active: unitState}
 		ctx, stop := context.WithTimeout(t.Context(), 0)
 		defer stop()
-		return reloadPatroni(ctx, r.observer, plan.TellPatroni{Host: h.name}, r.view)
+		return perform.ReloadPatroni(ctx, r.observer, plan.TellPatroni{Host: h.name}, r.view)
 	}
-	require.ErrorAs(t, reload("reloading"), &harmlessFailure{})
+	require.ErrorAs(t, reload("reloading"), &perform.HarmlessFailure{})
 	require.ErrorIs(t, reload("active"), context.DeadlineExceeded, "it may not have been sent")
 }
 
@@ -32,8 +33,8 @@ func TestScriptAbovePatroniGetsNoSignal(t *testing.T) {
 		f.Processes = map[string][]host.Process{"patroni": {{PID: 11, Unit: config.PatroniUnit}}}
 	})
 	r := newStubRun(t, viewtest.Voters(1).Edit(belowScript).View())
-	err := reloadPatroni(t.Context(), r.observer, plan.TellPatroni{Host: viewtest.A}, r.view)
-	require.ErrorAs(t, err, &harmlessFailure{})
+	err := perform.ReloadPatroni(t.Context(), r.observer, plan.TellPatroni{Host: viewtest.A}, r.view)
+	require.ErrorAs(t, err, &perform.HarmlessFailure{})
 	require.ErrorContains(t, err, "make Patroni the main process")
 	require.Empty(t, r.hosts[viewtest.A].done)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -21,7 +22,7 @@ func PostgresNotesOf(r Result) []advice.Note {
 // primaryNotes name the primary of each PostgreSQL cluster that had none, or that the plan has waited for.
 func primaryNotes(r Result) (notes []advice.Note) {
 	v := r.View
-	for _, name := range textfmt.AppendNew(awaitedClusters(r.Plan), leaderlessClusters(r.firstView)...) {
+	for _, name := range textfmt.AppendNew(runnotes.AwaitedClusters(r.Plan), runnotes.LeaderlessClusters(r.firstView)...) {
 		p := health.PostgresState(v, name)
 		if p.States[p.Leader].Activity == activity.Primary {
 			scope, _ := v.PatroniInstanceOn(p.Leader)
@@ -37,24 +38,6 @@ func primaryNotes(r Result) (notes []advice.Note) {
 			"status -verbose lists them.", len(notes))}
 	}
 	return notes
-}
-
-func awaitedClusters(pl plan.Plan) (names []string) {
-	for _, s := range pl.Steps() {
-		if s.ID == plan.StepWaitPrimary {
-			names = textfmt.AppendNew(names, s.PostgresCluster)
-		}
-	}
-	return names
-}
-
-func leaderlessClusters(v view.View) (names []string) {
-	for _, p := range step.PatroniClusters(v) {
-		if len(p.Primaries()) == 0 {
-			names = append(names, p.Name)
-		}
-	}
-	return names
 }
 
 // replicaNotes name the instances that served reads when a run began, and are down at its end. They leave out those
@@ -82,7 +65,7 @@ func replicaNotes(r Result) []advice.Note {
 // The run was not asked to repair them, so its verdict does not cover them.
 func failedInstanceNotes(r Result) (notes []advice.Note) {
 	var failed, exited []string
-	for _, cluster := range leaderlessClusters(r.firstView) {
+	for _, cluster := range runnotes.LeaderlessClusters(r.firstView) {
 		for _, pg := range r.View.Wanted.PostgresOf(cluster) {
 			i := step.InstanceOn(r.View, pg.Host)
 			unit := r.View.HostOrZero(pg.Host).Facts.Units[i.Config.Unit]

@@ -11,12 +11,14 @@ import (
 	"sync"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -71,7 +73,7 @@ func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) er
 	isRepair := traits.Recovers || traits.PausesPatroni || !recovery.AcceptsWrites(v)
 	instances := instancesToWatch(v, isRepair || v.ReadsPostgresData)
 	if !isRepair { // the run may restart the Patronis of a cluster that it resumes
-		resumed := resumedPrefixes(pl, v)
+		resumed := runnotes.ResumedPrefixes(pl, v)
 		instances = slices.DeleteFunc(instances, func(i health.InstanceState) bool { return resumed[i.Config.Prefix] })
 	}
 	if len(instances) == 0 {
@@ -79,10 +81,10 @@ func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) er
 	}
 	w.before = v
 	w.instances = instances
-	w.isRolling = !isRepair && !pl.NoCluster && !isOutage(pl, v)
+	w.isRolling = !isRepair && !pl.NoCluster && !rules.IsOutage(pl, v)
 	w.announced = announcedStops(pl, v)
 	w.switched = switchedPrefixes(pl, v)
-	w.starts = effectsOf(pl).started
+	w.starts = rules.EffectsOf(pl).Started
 	if isRepair {
 		return nil
 	}
@@ -99,16 +101,6 @@ func (w *postgresWatch) begin(ctx context.Context, pl plan.Plan, v view.View) er
 	maps.DeleteFunc(leaders, func(_, name string) bool { return name == "" })
 	w.leaders = leaders
 	return nil
-}
-
-func resumedPrefixes(pl plan.Plan, v view.View) map[string]bool {
-	prefixes := map[string]bool{}
-	for _, e := range plan.EffectsIn[plan.WritesKeys](pl.Steps(), v) {
-		if e.ResumesPatroni {
-			prefixes[e.Prefix] = true
-		}
-	}
-	return prefixes
 }
 
 // switchedPrefixes includes the clusters with a replica on a vacated host: an earlier step may make it the primary.
@@ -161,7 +153,7 @@ func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 
 // disturbsMember reports whether an action is a reason for a comparison.
 func disturbsMember(v view.View, a plan.Act) bool {
-	return plan.StopsOrRestartsEtcd(v, a) || affectedVoter(v, a) != ""
+	return plan.StopsOrRestartsEtcd(v, a) || rules.AffectedVoter(v, a) != ""
 }
 
 // noteAction is called before each action of a step.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -55,6 +56,6 @@ func (w waiter) addRepairEvidence(ctx context.Context, v view.View) view.View {
 func (r *run) stepsNeedNoWAL() bool {
 	unblocks := func(s plan.Step) bool { return s.ID == plan.StepRecordPatroniStart && len(s.Needs) > 0 }
 	needsWAL := func(s plan.Step) bool { return unblocks(s) || s.ID == plan.StepSearchWAL }
-	comparesInstances := len(resumedPrefixes(r.plan, r.view)) > 0 || slices.ContainsFunc(r.plan.Steps(), needsWAL)
+	comparesInstances := len(runnotes.ResumedPrefixes(r.plan, r.view)) > 0 || slices.ContainsFunc(r.plan.Steps(), needsWAL)
 	return r.observer.Run().OnlyRepairs && !comparesInstances
 }

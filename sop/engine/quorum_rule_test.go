@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -31,7 +31,7 @@ func initialPlanOf(t testing.TB, v view.View, all acts, changes ...func(*plan.Pl
 	for _, change := range changes {
 		change(&own)
 	}
-	pl, err := engine.InitialPlan(ownProcedure(func(view.View) plan.Plan { return own }), v)
+	pl, err := rules.InitialPlan(ownProcedure(func(view.View) plan.Plan { return own }), v)
 	require.NoError(t, err)
 	return pl
 }

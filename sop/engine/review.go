@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -68,7 +69,7 @@ func (r *run) checkConfirmed(confirmed plan.Plan) error {
 	for _, name := range plan.ClearanceOf(&r.plan).Confirmed {
 		if !slices.Contains(plan.ClearanceOf(&confirmed).Confirmed, name) {
 			return fmt.Errorf("%w during the wait for confirmation or for the lock: %s",
-				ErrPlanChanged, describeUnknownEtcd(r.view, name))
+				ErrPlanChanged, rules.DescribeUnknownEtcd(r.view, name))
 		}
 	}
 	needed := r.plan.Consent

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -43,17 +44,17 @@ func newReviewedFiles(v view.View) *reviewedFiles {
 
 func startStateOn(v view.View, name string) (state startState, isKnown bool) {
 	h := v.HostOrZero(name)
-	if !v.Reaches(name) || settingsNeedRoot(v, name) {
+	if !v.Reaches(name) || rules.SettingsNeedRoot(v, name) {
 		return nil, false
 	}
 	state = startState{"the version of etcd": h.Facts.Etcd.Version}
-	for _, line := range describeSettings(view.InstallationOn(v, name).Next.Values, nil) {
+	for _, line := range rules.DescribeSettings(view.InstallationOn(v, name).Next.Values, nil) {
 		key, value, _ := strings.Cut(line, "=")
 		state[key] = value
 	}
-	for _, file := range filesReadAtStart(v, name) {
+	for _, file := range rules.FilesReadAtStart(v, name) {
 		if f := h.Facts.Files[file]; f.Exists {
-			state[file] = digestOf(f)
+			state[file] = rules.DigestOf(f)
 		}
 	}
 	return state, true

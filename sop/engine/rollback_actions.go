@@ -5,11 +5,13 @@ import (
 	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -24,8 +26,8 @@ func (r rollback) undoActions(ctx context.Context, v view.View, name string, c s
 		switch {
 		case err != nil:
 			return nil, "", err
-		case digestOf(now) == digestOf(f.Old):
-		case !slices.Contains(f.Written, digestOf(now)):
+		case rules.DigestOf(now) == rules.DigestOf(f.Old):
+		case !slices.Contains(f.Written, rules.DigestOf(now)):
 			return nil, f.Path + " has been edited since", nil
 		case f.Old.Exists:
 			acts = append(acts, plan.On{Host: name, Act: step.WriteSecretLike(f.Old, f.Path, f.Old.Content)})
@@ -56,7 +58,7 @@ func (r rollback) undoActions(ctx context.Context, v view.View, name string, c s
 func undoOrder(files []statedir.ReplacedFile) []statedir.ReplacedFile {
 	var keys, others []statedir.ReplacedFile
 	for _, f := range slices.Backward(files) {
-		if publicKeyIn(f.Old.Content) != nil {
+		if perform.PublicKeyIn(f.Old.Content) != nil {
 			keys = append(keys, f)
 		} else {
 			others = append(others, f)

@@ -9,8 +9,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -24,16 +25,16 @@ type undo struct {
 
 // whyRulesForbid returns the first objection of the planRules to a rollback, or "".
 func (r rollback) whyRulesForbid(ctx context.Context, v view.View, u undo) (string, error) {
-	checks := map[RollbackCheck]func(context.Context, view.View, undo) (obstacle string, err error){
-		SafeToStart:    r.whyUnsafeToStart,
-		CertsMayChange: r.whyCertsStay,
-		NoWritesLost:   r.whyWritesWouldBeLost,
+	checks := map[rules.RollbackCheck]func(context.Context, view.View, undo) (obstacle string, err error){
+		rules.SafeToStart:    r.whyUnsafeToStart,
+		rules.CertsMayChange: r.whyCertsStay,
+		rules.NoWritesLost:   r.whyWritesWouldBeLost,
 	}
-	for _, rule := range planRules() {
-		if rule.inRollback == 0 {
+	for _, rule := range rules.PlanRules() {
+		if rule.InRollback == 0 {
 			continue
 		}
-		if obstacle, err := checks[rule.inRollback](ctx, v, u); err != nil || obstacle != "" {
+		if obstacle, err := checks[rule.InRollback](ctx, v, u); err != nil || obstacle != "" {
 			return obstacle, err
 		}
 	}
@@ -45,7 +46,7 @@ func (r rollback) whyCertsStay(ctx context.Context, v view.View, u undo) (string
 	rule := r.newCertRule(plan.RestoresCerts, u.acts)
 	for _, a := range u.acts {
 		on, _ := a.(plan.On)
-		_, err := rule.admit(ctx, v, u.host, on.Act)
+		_, err := rule.Admit(ctx, v, u.host, on.Act)
 		if refusal, isRefused := errors.AsType[*plan.Refusal](err); isRefused {
 			return "with the earlier files, " + refusal.Found, nil
 		}
@@ -102,7 +103,7 @@ func (r rollback) whyOldBinaryFails(ctx context.Context, v view.View, name strin
 		return "", nil
 	}
 	old := view.VersionedPath(v.LayoutOn(name).Binary, c.Version)
-	result, err := r.observer.TryStart(ctx, v, observe.NextStart{
+	result, err := r.observer.TryStart(ctx, v, ask.NextStart{
 		Files:    filesAfterUndo(v, name, c),
 		Program:  old,
 		Version:  c.Version,

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -82,7 +83,7 @@ func refusalAfterRollback(v view.View, name string, failure statedir.ChangeFailu
 	}
 	if failure.Safeguard != failed.Name {
 		refusal.Show = advice.StatusAsRoot()
-		failed = clientsAccepted()
+		failed = rules.ClientsAccepted()
 		refusal.Needed = "clients that work after the change as they did before"
 		refusal.Hint = advice.Say("leave out the change, or first configure the clients for it")
 		if failure.Cause == statedir.CommonNameRejected {

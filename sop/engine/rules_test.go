@@ -16,6 +16,7 @@ import (
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -27,9 +28,9 @@ func TestRulesComeAfterThoseTheyNeed(t *testing.T) {
 		require.Subset(t, earlier, after, "rules before %q", name)
 		earlier = append(earlier, name)
 	}
-	for _, rule := range planRules() {
-		row(rule.name, rule.after)
-		require.Equal(t, rule.inRollback == 0, rule.notInRollback != "", "%q applies to a rollback, or says why not", rule.name)
+	for _, rule := range rules.PlanRules() {
+		row(rule.Name, rule.After)
+		require.Equal(t, rule.InRollback == 0, rule.NotInRollback != "", "%q applies to a rollback, or says why not", rule.Name)
 	}
 	earlier = nil
 	for _, rule := range (&run{}).actionRules(view.Scope{}) {

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -38,7 +40,7 @@ type run struct {
 	// silentSince is when a lane began to wait for a slow host; see slowHostsAnswer.
 	silentSince time.Time
 	// effects and acts are those of the plan, so that no action has to walk it.
-	effects PlanEffects
+	effects rules.PlanEffects
 	acts    []plan.Act
 
 	portTest []plan.Safeguard // see testNewPorts
@@ -162,7 +164,7 @@ func (r *run) resumeAndPlan(ctx context.Context) (err error) {
 // keeps the inventory that the plan is made from.
 func (r *run) makePlan() error {
 	r.observer.Run().Inventory.Store(r.view.Inventory.LoadedInventory)
-	pl, err := InitialPlan(r.procedure, r.view)
+	pl, err := rules.InitialPlan(r.procedure, r.view)
 	if err == nil && r.sequence != nil {
 		pl = r.sequence.Outline(pl, r.view)
 	}
@@ -198,7 +200,7 @@ func (r *run) announce() error {
 	if err := r.checkReviewed(); err != nil {
 		return err
 	}
-	return r.warnOfPlan(SlowDiskWarnings(r.view)...)
+	return r.warnOfPlan(runnotes.SlowDiskWarnings(r.view)...)
 }
 
 // warnOfPlan journals the notes of the plan, and some more.
@@ -391,7 +393,7 @@ func (r *run) finishWithoutSteps(ctx context.Context) error {
 
 func (r *run) setPlan(pl plan.Plan) {
 	r.plan = pl
-	r.effects = effectsOf(pl)
+	r.effects = rules.EffectsOf(pl)
 	r.acts = nil
 	for _, s := range pl.Steps() {
 		r.acts = append(r.acts, s.Act)

@@ -7,11 +7,9 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
-	"github.com/etcdrill/etcdrill/sop/procedure"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -75,25 +73,6 @@ var ErrUndecided = errors.New("undecided")
 
 // ErrPlanChanged means that the current plan differs from the reviewed one.
 var ErrPlanChanged = errors.New("the plan has changed")
-
-// InitialPlan returns the plan, unless the procedure's precheck refuses to start. The precheck
-// applies only before the first step, because the procedure itself may produce the state that
-// it forbids.
-func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
-	traits := plan.TraitsOf(p)
-	if err := guard.UnknownValues(traits, v); err != nil {
-		return plan.Plan{}, err
-	}
-	if err := traits.Precheck(v); err != nil {
-		return plan.Plan{}, err
-	}
-	pl, err := procedure.FullPlan(p, v)
-	plan.SetConfRenderer(&pl, renderOwnFile)
-	for _, rule := range planRules() {
-		pl = rule.apply(p, pl, v)
-	}
-	return plan.SummarizeRoutine(pl), cmp.Or(err, checkOpaqueActions(pl))
-}
 
 // InitState creates the state that the lanes of a run share, unless an earlier run has.
 func (r *Runner) InitState() {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -210,7 +211,7 @@ func (p *partRunner) Do(ctx context.Context, part plan.Procedure) (hasActed bool
 	whole.Plan = res.Plan
 	if err == nil {
 		whole.Patch += res.Patch
-		p.followUps = append(p.followUps, FollowUps(part, res.Plan, res.View)...)
+		p.followUps = append(p.followUps, runnotes.FollowUps(part, res.Plan, res.View)...)
 	}
 	if refusal, isRefusal := errors.AsType[*plan.Refusal](err); isRefusal && refusal.IsFailedStep {
 		err = errors.New(refusal.Found) // it is the user's own step, and no safeguard has refused it

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -84,18 +85,32 @@ func setbackIn(err error) (s setback, found bool) {
 	if s, found = errors.AsType[setback](err); found {
 		return s, true
 	}
-	donor, found := errors.AsType[donorError](err)
+	donor, found := errors.AsType[perform.DonorError](err)
 	return failedDonor{donor}, found
 }
 
 // A failedDonor is the setback of a copy of the data that gave no valid snapshot.
-type failedDonor struct{ donorError }
+type failedDonor struct{ perform.DonorError }
 
 // ruleOut keeps the donor's first failure for later Views.
 func (e failedDonor) ruleOut(s *runState) (next string, ok bool) {
-	if s.failedDonors[e.host] != "" {
+	if s.failedDonors[e.Host] != "" {
 		return "", false
 	}
-	s.failedDonors[e.host] = textfmt.FirstLine(e.Error())
-	return "the data on " + e.host + " cannot be used, trying another member", true
+	s.failedDonors[e.Host] = textfmt.FirstLine(e.Error())
+	return "the data on " + e.Host + " cannot be used, trying another member", true
+}
+
+// A failedPasswordChange is a setback after which the next plan puts a user's former password back.
+type failedPasswordChange struct {
+	error
+	user, former string
+}
+
+func (e failedPasswordChange) Unwrap() error { return e.error }
+
+func (e failedPasswordChange) ruleOut(s *runState) (next string, ok bool) {
+	isFirst := len(s.formerPasswords) == 0
+	s.formerPasswords = map[string]string{e.user: e.former}
+	return "putting the password of " + e.user + " back", isFirst
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -64,7 +65,7 @@ func writeSigningRequest(ctx context.Context, s *observe.Observer, v view.View, 
 		_, err := dir.RequestLike(s.Random, request.Name, request.Template)
 		return err
 	}
-	file, err := readTLSFile(ctx, s, v, request.KeyHost, request.KeyFile)
+	file, err := perform.ReadTLSFile(ctx, s, v, request.KeyHost, request.KeyFile)
 	if err != nil {
 		return err
 	}

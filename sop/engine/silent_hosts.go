@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -42,7 +43,7 @@ func (po *planObserver) hostsAtRisk(v view.View) []string {
 	if len(silent) == 0 {
 		return nil
 	}
-	if pl, err := InitialPlan(po.procedure, v); err != nil || pl.Empty() || pl.Consent == nil {
+	if pl, err := rules.InitialPlan(po.procedure, v); err != nil || pl.Empty() || pl.Consent == nil {
 		return nil
 	}
 	return silent

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/host"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -34,27 +36,27 @@ func TestPrefetchedSnapshotIsUsedOnlyIfItIsCurrent(t *testing.T) {
 	for _, c := range []struct {
 		situation string
 		view      view.View
-		edit      func(d *memberDownload)
+		edit      func(d *perform.MemberDownload)
 		want      bool
 	}{
-		{"nothing has changed", Voters(3).View(), func(*memberDownload) {}, true},
-		{"an earlier step has taken it", Voters(3).View(), func(d *memberDownload) { d.Discard() }, false},
-		{"its download has failed", Voters(3).View(), func(d *memberDownload) { d.err = errStub }, false},
-		{"it is too old", Voters(3).View(), func(d *memberDownload) { d.ended = Now().Add(-MaxPrefetchAge) }, false},
-		{"it is of another cluster", Voters(3).View(), func(d *memberDownload) { d.cluster = OtherClusterID }, false},
-		{"a member was added", Voters(4).View(), func(*memberDownload) {}, false},
-		{"its source has turned out to be corrupt", Voters(3).Corrupt(C).View(), func(*memberDownload) {}, false},
+		{"nothing has changed", Voters(3).View(), func(*perform.MemberDownload) {}, true},
+		{"an earlier step has taken it", Voters(3).View(), func(d *perform.MemberDownload) { d.Discard() }, false},
+		{"its download has failed", Voters(3).View(), func(d *perform.MemberDownload) { d.Err = errStub }, false},
+		{"it is too old", Voters(3).View(), func(d *perform.MemberDownload) { d.Ended = Now().Add(-perform.MaxPrefetchAge) }, false},
+		{"it is of another cluster", Voters(3).View(), func(d *perform.MemberDownload) { d.Cluster = OtherClusterID }, false},
+		{"a member was added", Voters(4).View(), func(*perform.MemberDownload) {}, false},
+		{"its source has turned out to be corrupt", Voters(3).Corrupt(C).View(), func(*perform.MemberDownload) {}, false},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			part, err := os.Create(filepath.Join(t.TempDir(), "part"))
 			require.NoError(t, err)
-			d := &memberDownload{download: &download{part: part, cancel: func() {}, done: make(chan struct{})},
-				from: view.Look{MemberID: IDOf(C)}, cluster: ClusterID, members: Voters(3).View().IDs(), ended: Now()}
-			close(d.done)
+			d := &perform.MemberDownload{Download: &perform.Download{Part: part, Cancel: func() {}, Done: make(chan struct{})},
+				From: view.Look{MemberID: IDOf(C)}, Cluster: ClusterID, Members: Voters(3).View().IDs(), Ended: Now()}
+			close(d.Done)
 			defer d.Discard()
 			c.edit(d)
-			ctx := context.WithValue(t.Context(), prefetchKey{}, d)
-			require.Equal(t, c.want, awaitPrefetch(ctx, (&observe.Site{Now: Now}).Observer(), plan.SaveSnapshot{}, c.view) != nil)
+			ctx := context.WithValue(t.Context(), perform.PrefetchKey{}, d)
+			require.Equal(t, c.want, perform.AwaitPrefetch(ctx, (&observe.Site{Now: Now}).Observer(), plan.SaveSnapshot{}, c.view) != nil)
 		})
 	}
 }
@@ -66,10 +68,10 @@ func TestWhenAnotherDonorIsTried(t *testing.T) {
 		failure   error
 		want      bool
 	}{
-		{"the data is damaged", t.Context(), withDonor(snapshotfile.ErrSnapshot, C, false), true},
-		{"the user has chosen that data", t.Context(), withDonor(snapshotfile.ErrSnapshot, C, true), false},
-		{"the connection has failed", t.Context(), withDonor(errStub, C, false), false},
-		{"the user has pressed Ctrl-C", canceled(), withDonor(snapshotfile.ErrSnapshot, C, false), false},
+		{"the data is damaged", t.Context(), perform.WithDonor(snapshotfile.ErrSnapshot, C, false), true},
+		{"the user has chosen that data", t.Context(), perform.WithDonor(snapshotfile.ErrSnapshot, C, true), false},
+		{"the connection has failed", t.Context(), perform.WithDonor(errStub, C, false), false},
+		{"the user has pressed Ctrl-C", canceled(), perform.WithDonor(snapshotfile.ErrSnapshot, C, false), false},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			err := newStubRun(t, Voters(3).View()).planAgainOrFail(c.ctx, c.failure)
@@ -81,7 +83,7 @@ func TestWhenAnotherDonorIsTried(t *testing.T) {
 func TestOnlySourceOfASnapshot(t *testing.T) {
 	isUsed := func(chosen bool) func(view.View) bool {
 		return func(v view.View) bool {
-			_, err := pickSnapshotSource(t.Context(), nil, plan.WithDonorChosen(plan.SaveSnapshot{From: C, Only: true}, chosen), v)
+			_, err := perform.PickSnapshotSource(t.Context(), nil, plan.WithDonorChosen(plan.SaveSnapshot{From: C, Only: true}, chosen), v)
 			return err == nil
 		}
 	}
@@ -96,31 +98,31 @@ func TestOnlySourceOfASnapshot(t *testing.T) {
 func TestNoteOnASnapshotWithoutKeys(t *testing.T) {
 	empty := Voters(1).Edit(OnAdminHost(func(a *view.AdminView) { a.Snapshot = &view.Saved{} })).View()
 	saved := planOf(plan.Step{Until: isDone})
-	require.Len(t, unrestorableNotes(saved, empty), 1)
-	require.Empty(t, unrestorableNotes(saved, Voters(1).View()), "there is no snapshot")
-	require.Empty(t, unrestorableNotes(plan.Plan{}, empty), "the run was refused, so it is an older one")
-	require.Empty(t, unrestorableNotes(planOf(plan.Step{}), empty), "the run has failed, so it is an older one")
+	require.Len(t, runnotes.UnrestorableNotes(saved, empty), 1)
+	require.Empty(t, runnotes.UnrestorableNotes(saved, Voters(1).View()), "there is no snapshot")
+	require.Empty(t, runnotes.UnrestorableNotes(plan.Plan{}, empty), "the run was refused, so it is an older one")
+	require.Empty(t, runnotes.UnrestorableNotes(planOf(plan.Step{}), empty), "the run has failed, so it is an older one")
 }
 
 func TestSeedMustBeRecorded(t *testing.T) {
-	_, err := recordedSeed(Voters(1).View(), "")
+	_, err := perform.RecordedSeed(Voters(1).View(), "")
 	require.NoError(t, err, "a cluster without a seed")
-	_, err = recordedSeed(Voters(1).View(), "token")
+	_, err = perform.RecordedSeed(Voters(1).View(), "token")
 	require.ErrorContains(t, err, "not recorded")
 }
 
 func TestUserOfAnInterruptedRunIsKept(t *testing.T) {
-	require.False(t, failedToAdd(nil))
-	require.False(t, failedToAdd(rpctypes.ErrGRPCRoleAlreadyExist))
-	require.False(t, failedToAdd(rpctypes.ErrGRPCUserAlreadyExist))
-	require.True(t, failedToAdd(rpctypes.ErrGRPCPermissionDenied))
+	require.False(t, perform.FailedToAdd(nil))
+	require.False(t, perform.FailedToAdd(rpctypes.ErrGRPCRoleAlreadyExist))
+	require.False(t, perform.FailedToAdd(rpctypes.ErrGRPCUserAlreadyExist))
+	require.True(t, perform.FailedToAdd(rpctypes.ErrGRPCPermissionDenied))
 }
 
 func TestSnapshotOfAStoppedMember(t *testing.T) {
 	fetch := func(a plan.BringSnapshot) error {
 		r := newStubRun(t, Voters(3).Stop().View())
 		a.Host, a.To = C, filepath.Join(r.observer.State, "backup.db")
-		_, err := snapshotFromBackend(t.Context(), r.observer, a, r.view)
+		_, err := perform.SnapshotFromBackend(t.Context(), r.observer, a, r.view)
 		require.NoFileExists(t, a.To)
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -95,7 +96,7 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 	}{
 		"is used":                  {downloads: 1},
 		"is repeated if it failed": {failFirst: true, downloads: 2},
-		"is repeated if it is old": {pause: engine.MaxPrefetchAge + time.Minute, downloads: 2},
+		"is repeated if it is old": {pause: perform.MaxPrefetchAge + time.Minute, downloads: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 4, func(g *fake.Rig) {
@@ -151,13 +152,13 @@ func TestRunThatStopsEarlyLeavesNoDownload(t *testing.T) {
 func TestOnlyAbandonedDownloadsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "killed.db.part"), []byte("half"), 0o600))
-	d, err := engine.StartDownload(t.Context(), filepath.Join(dir, "running.db"), 0, func(ctx context.Context, _ io.Writer) error {
+	d, err := perform.StartDownload(t.Context(), filepath.Join(dir, "running.db"), 0, func(ctx context.Context, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
 	})
 	require.NoError(t, err)
 	defer d.Discard()
-	engine.RemoveAbandonedDownloads(dir)
+	perform.RemoveAbandonedDownloads(dir)
 	require.Equal(t, []string{filepath.Join(dir, "running.db.part")}, statedir.GlobIn(dir, "*"))
 }
 

@@ -2,12 +2,12 @@ package engine
 
 import (
 	"context"
-	"slices"
-	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -15,12 +15,6 @@ import (
 // a new host, or taking a member out of the clients' files. The snapshot is downloaded
 // while they run. It remains a temporary file until its own step, which is journaled as
 // ever and does not end before the file is verified and on disk.
-
-type prefetchKey struct{}
-
-// MaxPrefetchAge is how old a prefetched snapshot may be at its step. It is well below the
-// age that guard.SnapshotFresh accepts.
-const MaxPrefetchAge = 5 * time.Minute
 
 // prefetchSnapshot starts the download for the snapshot step of a plan, if there is work to
 // overlap it with. The step finds it in the returned context. Call stop after the last step.
@@ -30,11 +24,11 @@ func prefetchSnapshot(ctx context.Context, s *observe.Observer, p plan.Plan, v v
 		return ctx, func() {}
 	}
 	limited, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Saving])
-	d, err := downloadSnapshot(limited, s, a, v, true)
+	d, err := perform.DownloadSnapshot(limited, s, a, v, true)
 	if err != nil {
 		return ctx, cancel // the step tries again, and reports its error
 	}
-	return context.WithValue(ctx, prefetchKey{}, d), func() {
+	return context.WithValue(ctx, perform.PrefetchKey{}, d), func() {
 		cancel()
 		d.Discard()
 	}
@@ -59,20 +53,13 @@ func snapshotToPrefetch(p plan.Plan, v view.View) (plan.SaveSnapshot, bool) {
 	return plan.SaveSnapshot{}, false
 }
 
-// awaitPrefetch waits for the download of prefetchSnapshot. It returns nil if there is none,
-// if it failed, or if it is not what the step would save now.
-func awaitPrefetch(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot, v view.View) *memberDownload {
-	d, _ := ctx.Value(prefetchKey{}).(*memberDownload)
-	if d == nil || d.part == nil {
-		return nil
-	}
-	isGoodSource := slices.ContainsFunc(step.SnapshotSources(v, a.Not...), func(m view.Member) bool { return m.ID == d.from.MemberID })
-	hasSameMembers := d.cluster == v.ClusterID() && slices.Equal(d.members, v.IDs())
-	if isGoodSource && hasSameMembers {
-		if _, err := d.Wait(ctx); err == nil && s.Now().Sub(d.ended) < MaxPrefetchAge {
-			return d
+// withByteProgress makes a download record its progress as part of a step.
+func (r recorder) withByteProgress(ctx context.Context, rec journal.Record) context.Context {
+	return context.WithValue(ctx, perform.ByteProgressKey{}, func(done, total int64) {
+		text := textfmt.Bytes(done)
+		if total > 0 {
+			text += " of " + textfmt.Bytes(max(total, done)) // the database may have grown since it was observed
 		}
-	}
-	d.Discard()
-	return nil
+		_ = r.record(journal.RecordWithState(rec, journal.Waiting, text+" received", 0)) // if the journal fails, so does the step's next record
+	})
 }

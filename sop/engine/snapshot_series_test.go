@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/state/backupdir"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
@@ -42,9 +43,9 @@ func TestBackupThatTheWarningOfLostKeysNamesStays(t *testing.T) {
 	require.NoError(t, err)
 	defer dir.Unlock()
 
-	_, loss, err := deleteExpiredBackups(newStubRun(t, Voters(1).View()).observer, dir, all[2], 1, "")
+	_, loss, err := perform.DeleteExpiredBackups(newStubRun(t, Voters(1).View()).observer, dir, all[2], 1, "")
 	require.NoError(t, err)
-	require.ErrorContains(t, warningOfLoss(loss), all[0].Path)
+	require.ErrorContains(t, perform.WarningOfLoss(loss), all[0].Path)
 	require.FileExists(t, all[0].Path)
 	require.NoFileExists(t, all[1].Path)
 }

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -81,7 +81,7 @@ func TestSnapshotsTakeConstantMemoryAndFewPasses(t *testing.T) {
 	}{
 		{"restore reads the checksum and the tree", 2, func() (view.Saved, error) { return snapshotfile.ReadSnapshot(source) }},
 		{"a download reads its source and the tree", 2, func() (view.Saved, error) {
-			d, err := engine.StartDownload(t.Context(), filepath.Join(dir, "saved"), size, func(_ context.Context, w io.Writer) error {
+			d, err := perform.StartDownload(t.Context(), filepath.Join(dir, "saved"), size, func(_ context.Context, w io.Writer) error {
 				f, err := os.Open(source)
 				if err == nil {
 					defer f.Close()

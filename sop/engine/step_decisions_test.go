@@ -20,6 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -146,16 +147,16 @@ func TestNoWaitAfterAFailedObservation(t *testing.T) {
 
 func TestAffectedVoter(t *testing.T) {
 	restart := etcdOnC(host.Restart)
-	require.Equal(t, C, affectedVoter(Voters(3).View(), restart))
-	require.Equal(t, C, affectedVoter(Voters(3).View(), plan.DefragMember{Host: C}))
-	require.Empty(t, affectedVoter(Voters(3).View(), haproxyOnC(host.Restart)), "another service")
-	require.Empty(t, affectedVoter(Voters(3).View(), etcdOnC(host.Start)), "a start")
-	require.Empty(t, affectedVoter(Voters(3).Stop(C).View(), restart), "it is down already")
-	require.Empty(t, affectedVoter(Voters(3).Unconfirmed().View(), restart), "there is no quorum to keep")
+	require.Equal(t, C, rules.AffectedVoter(Voters(3).View(), restart))
+	require.Equal(t, C, rules.AffectedVoter(Voters(3).View(), plan.DefragMember{Host: C}))
+	require.Empty(t, rules.AffectedVoter(Voters(3).View(), haproxyOnC(host.Restart)), "another service")
+	require.Empty(t, rules.AffectedVoter(Voters(3).View(), etcdOnC(host.Start)), "a start")
+	require.Empty(t, rules.AffectedVoter(Voters(3).Stop(C).View(), restart), "it is down already")
+	require.Empty(t, rules.AffectedVoter(Voters(3).Unconfirmed().View(), restart), "there is no quorum to keep")
 }
 
 func TestQuorumStaysConnected(t *testing.T) {
-	restart := PlanEffects{}.quorumStaysConnected(etcdOnC(host.Restart)).Holds
+	restart := rules.PlanEffects{}.QuorumStaysConnected(etcdOnC(host.Restart)).Holds
 	require.NoError(t, restart(Voters(3).NoLink(B, C).View()))
 	require.NoError(t, restart(Voters(3).NoLink(A, B).Stop(C).View()), "the restart takes no voter away")
 	err := restart(Voters(3).NoLink(A, B).NoLink(B, C).View())
@@ -189,8 +190,8 @@ func TestRemovalNeedsAProbeWrite(t *testing.T) {
 	row("a learner", Voters(3).Learner(C), false)
 	row("a member that is gone", Voters(3).Unlist(C), false)
 	row("during an alarm", Voters(3).NoSpace(), false)
-	require.Empty(t, departuresOf(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3).Learner(C).View()), "a learner has no clients")
-	_, removes := voterRemovedBy(Voters(3).Unlist(C).View(), plan.Expel{ID: IDOf(C)})
+	require.Empty(t, rules.DeparturesOf(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3).Learner(C).View()), "a learner has no clients")
+	_, removes := rules.VoterRemovedBy(Voters(3).Unlist(C).View(), plan.Expel{ID: IDOf(C)})
 	require.False(t, removes)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 )
 
@@ -55,7 +56,7 @@ func numberSteps(pl plan.Plan) [][]numberedStep {
 
 // runInOrder runs steps in order, singly or in batches.
 func (r *run) runInOrder(ctx context.Context, all []numberedStep) error {
-	if slices.ContainsFunc(all, func(s numberedStep) bool { return affectedVoter(r.view, s.Act) != "" }) {
+	if slices.ContainsFunc(all, func(s numberedStep) bool { return rules.AffectedVoter(r.view, s.Act) != "" }) {
 		defer r.observer.PrepareHealth(ctx)()
 	}
 	for len(all) > 0 {

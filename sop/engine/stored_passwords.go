@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -96,7 +97,7 @@ func refuseOtherPassword(v view.View, c plan.ClientCredentials, user string) *pl
 
 // readStoredUsers reads the users from a snapshot. Its file has no name, so a killed run leaves nothing behind.
 func (cc clientChecker) readStoredUsers(ctx context.Context, v view.View) (datadir.Users, error) {
-	from, err := pickSnapshotSource(ctx, cc.observer, plan.SaveSnapshot{}, v)
+	from, err := perform.PickSnapshotSource(ctx, cc.observer, plan.SaveSnapshot{}, v)
 	if err != nil {
 		return nil, err
 	}

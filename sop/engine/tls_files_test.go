@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
@@ -19,7 +20,7 @@ func TestTLSFileIsBackedUpOnlyIfItChanges(t *testing.T) {
 	write := func(content string) (host.WriteFile, []host.Act) {
 		r := newStubRun(t, Voters(3).Edit(FileOn(C, config.ServerCertPath, TextFile("old"))).View())
 		w := host.WriteFile{Path: config.ServerCertPath, Content: []byte(content)}
-		w, err := prepareTLSWrite(t.Context(), r.observer, plan.Install{Host: C, File: view.ServerCert}, w, r.view)
+		w, err := perform.PrepareTLSWrite(t.Context(), r.observer, plan.Install{Host: C, File: view.ServerCert}, w, r.view)
 		require.NoError(t, err)
 		return w, r.hosts[C].done
 	}
@@ -39,7 +40,7 @@ func TestKeyIsReadUnlessItIsKnownToBeMissing(t *testing.T) {
 	exists := FactsOf(A, func(f *host.Facts) { f.Sums[config.ServerKeyPath] = "1" })
 	isRead := func(v view.View) bool {
 		r := newStubRun(t, v)
-		_, err := readTLSFile(t.Context(), r.observer, v, A, config.ServerKeyPath)
+		_, err := perform.ReadTLSFile(t.Context(), r.observer, v, A, config.ServerKeyPath)
 		require.NoError(t, err)
 		return r.hosts[A].questions > 0
 	}
@@ -60,7 +61,7 @@ func TestOwnerOfANewKey(t *testing.T) {
 	}
 	second := sibling(B, host.File{Exists: true, Owner: "root", Group: "etcd", Mode: 0o640})
 	owner := func(v view.View) string {
-		f, err := siblingOwnership(t.Context(), newStubRun(t, v).observer, v, plan.Install{Host: C, File: view.ServerKey})
+		f, err := perform.SiblingOwnership(t.Context(), newStubRun(t, v).observer, v, plan.Install{Host: C, File: view.ServerKey})
 		require.NoError(t, err)
 		return f.Owner + ":" + f.Group
 	}
@@ -78,7 +79,7 @@ func TestDirectoryOfASeparatePair(t *testing.T) {
 	makes := func(dir string, lookErr error) bool {
 		r := newStubRun(t, v)
 		r.hosts[A].lookErr = lookErr
-		require.ErrorIs(t, makeTLSDir(t.Context(), r.observer, v, plan.Install{Host: A, At: dir + "/peer.crt"}), lookErr)
+		require.ErrorIs(t, perform.MakeTLSDir(t.Context(), r.observer, v, plan.Install{Host: A, At: dir + "/peer.crt"}), lookErr)
 		return len(r.hosts[A].done) > 0
 	}
 	require.True(t, makes(own, nil))

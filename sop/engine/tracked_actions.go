@@ -5,6 +5,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -20,7 +21,7 @@ func (r *run) executeTracked(ctx context.Context, s plan.Step, v view.View) (ans
 		}
 	}
 	err := r.sendWithToken(ctx, s.Act, func(ctx context.Context) (err error) {
-		answer, err = execute(ctx, r.observer, r.certRule(), s.Act, v)
+		answer, err = perform.Execute(ctx, r.observer, r.certRule(), s.Act, v)
 		return err
 	})
 	if err == nil && tracker.Succeed != nil {
@@ -38,5 +39,5 @@ func WithClient(ctx context.Context, s *observe.Observer, v view.View, f func(co
 	if err != nil {
 		return err
 	}
-	return callFunction(ctx, conn, plan.CallEtcd{Func: f})
+	return perform.CallFunction(ctx, conn, plan.CallEtcd{Func: f})
 }

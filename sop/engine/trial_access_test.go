@@ -8,10 +8,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
+	"github.com/etcdrill/etcdrill/sop/rules"
 )
 
 // A directive excuses only a file to which it may give access, and the plan then names it.
@@ -45,7 +45,7 @@ func TestDirectivesAndAnUnreadableKey(t *testing.T) {
 					require.Contains(t, g.Refused(g.Operator(), restart, "settings-readable").Found, denial)
 					return
 				}
-				pl, err := engine.InitialPlan(restart, g.Examine())
+				pl, err := rules.InitialPlan(restart, g.Examine())
 				require.NoError(t, err)
 				require.Len(t, pl.WarningTexts(), 1)
 				require.Contains(t, pl.WarningTexts()[0], denial+"; "+c.excuse+"= in "+fake.TestDropIn+" may change that")

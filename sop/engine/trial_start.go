@@ -10,10 +10,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/state/journal"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -32,18 +33,18 @@ type trialStarter struct {
 }
 
 // startAfter returns the start of etcd that follows an action, or false if there is none to try.
-func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool) {
+func startAfter(pl plan.Plan, v view.View, a plan.Act) (ask.NextStart, bool) {
 	on, _ := a.(plan.On)
 	copied, copies := on.Act.(host.CopyProgram)
 	swapsBinary := copies && replacesBinary(v, a)
 	if !plan.StopsOrRestartsEtcd(v, a) && !swapsBinary {
-		return observe.NextStart{}, false
+		return ask.NextStart{}, false
 	}
-	e := effectsOf(pl)
-	keepsCluster := !e.noCluster && !e.createsCluster
-	keepsMember := !slices.Contains(e.removed, on.Host) && !v.HasUnusedCluster(on.Host)
+	e := rules.EffectsOf(pl)
+	keepsCluster := !e.NoCluster && !e.CreatesCluster
+	keepsMember := !slices.Contains(e.Removed, on.Host) && !v.HasUnusedCluster(on.Host)
 	if !keepsCluster || !keepsMember {
-		return observe.NextStart{}, false
+		return ask.NextStart{}, false
 	}
 	next := presentStart(v, on.Host)
 	if plan.RestartsEtcd(a) {
@@ -65,12 +66,12 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 		t := plan.TraitsOfAction(s.Act)
 		return t.InstallsPrograms || t.DiscardedPath != "" || plan.TLSFileOf(s.Act, v) != ""
 	}
-	return next, slices.Contains(e.started, on.Host) && !slices.ContainsFunc(later, bringsFiles)
+	return next, slices.Contains(e.Started, on.Host) && !slices.ContainsFunc(later, bringsFiles)
 }
 
 // presentStart is the start of etcd with what is on a host now.
-func presentStart(v view.View, name string) observe.NextStart {
-	return observe.NextStart{Files: v.SettingsReaderOn(name), Program: v.LayoutOn(name).Binary}
+func presentStart(v view.View, name string) ask.NextStart {
+	return ask.NextStart{Files: v.SettingsReaderOn(name), Program: v.LayoutOn(name).Binary}
 }
 
 // tryBefore makes the trial start that an action needs.
@@ -96,7 +97,7 @@ func (ts trialStarter) tryPendingChanges(ctx context.Context, v view.View) (_ vi
 }
 
 // try makes a trial start for a running member, unless that has started with the same files.
-func (ts trialStarter) try(ctx context.Context, v view.View, next observe.NextStart) (tried bool, err error) {
+func (ts trialStarter) try(ctx context.Context, v view.View, next ask.NextStart) (tried bool, err error) {
 	name := next.Files.Host
 	unit := v.HostOrZero(name).Facts.Units[v.UnitName(name)]
 	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
@@ -145,12 +146,12 @@ func isOtherVersion(v view.View, name, version string) bool {
 func (ts trialStarter) needsTrialWithData(v view.View, name, version string) bool {
 	changesMinor := view.MinorVersion(version) != view.MinorVersion(view.ReportOn(v, name).Version)
 	tried, _ := ts.triedData.get(name)
-	return isServingVoter(v, name) && changesMinor && tried != version
+	return rules.IsServingVoter(v, name) && changesMinor && tried != version
 }
 
 // hasNewerFiles reports whether a file of a member has changed since its process started.
 func hasNewerFiles(v view.View, name string) bool {
-	for file := range filesOfMember(v, name) {
+	for file := range rules.FilesOfMember(v, name) {
 		if v.ChangedSinceStart(name, file) {
 			return true
 		}

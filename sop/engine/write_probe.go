@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -96,6 +97,6 @@ func (w waiter) probeVoters(ctx context.Context, v view.View, parting []string, 
 // returns its host. It reports false during an alarm, when a probe write would prove nothing;
 // no other removal happens during an alarm.
 func removesVoter(v view.View, a plan.Act) (name string, costs bool) {
-	m, removes := voterRemovedBy(v, a)
+	m, removes := rules.VoterRemovedBy(v, a)
 	return plan.HostOfAct(a), removes && v.CountsForQuorum(m) && len(v.Alarms()) == 0
 }

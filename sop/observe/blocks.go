@@ -10,28 +10,19 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // ipPatterns match the program ip. A host reports only the paths that match a pattern.
 var ipPatterns = []string{"/usr/sbin/i?", "/sbin/i?", "/usr/bin/i?", "/bin/i?"}
 
-// blockQuestion asks which blocks a member's host has, and for those that an earlier answer has listed.
-func blockQuestion(h view.HostView) host.Question {
-	q := host.Question{Globs: []string{view.BlockPattern}}
-	for _, file := range h.Facts.Globs[view.BlockPattern] {
-		q.Files = append(q.Files, file)
-		q.Units = append(q.Units, path.Base(file))
-	}
-	return q
-}
-
 // readNewBlocks completes the observation of a host that has listed a block for the first time.
 func readNewBlocks(ctx context.Context, on host.Host, h view.HostView) view.HostView {
 	if len(h.Facts.Globs[view.BlockPattern]) == 0 {
 		return h
 	}
-	more := member.Extend(&h.LastQuestion, blockQuestion(h))
+	more := member.Extend(&h.LastQuestion, ask.BlockQuestion(h))
 	if member.AsksNothing(more) {
 		return h
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -58,7 +59,7 @@ func (s *Observer) identifyCallers(ctx context.Context, v *view.View) {
 				}
 				if source, canAsk := sourceOf(*v, member.Name, caller); canAsk {
 					sources = textfmt.AppendNew(sources, source)
-					ports = withPorts(ports, []int{port})
+					ports = ask.WithPorts(ports, []int{port})
 				}
 			}
 		}

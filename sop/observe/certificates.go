@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -32,7 +33,7 @@ func (s *Observer) observeCerts(ctx context.Context, v *view.View, scope view.Sc
 	a.Issued, a.KeySums, a.Unusable, a.IssuedAt = maps.Clone(a.Issued), maps.Clone(a.KeySums), maps.Clone(a.Unusable), maps.Clone(a.IssuedAt)
 	v.PublicKeys = last.PublicKeys
 	for i, h := range v.Hosts {
-		if isOnlyClient(*v, h.Name, scope, last) {
+		if ask.IsOnlyClient(*v, h.Name, scope, last) {
 			continue
 		}
 		var q host.Question

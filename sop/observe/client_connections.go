@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -23,9 +23,9 @@ func (s *Observer) probeConnections(ctx context.Context, v *view.View, scope vie
 			inScope = append(inScope, &v.Hosts[i])
 		}
 	}
-	byHost := make([][]plannedProbe, len(inScope))
+	byHost := make([][]ask.PlannedProbe, len(inScope))
 	for i, h := range inScope {
-		byHost[i] = planConnections(*v, *h)
+		byHost[i] = ask.PlanConnections(*v, *h)
 	}
 	s.runProbes(ctx, *v, byHost)
 	for i, h := range inScope {
@@ -35,36 +35,6 @@ func (s *Observer) probeConnections(ctx context.Context, v *view.View, scope vie
 		}
 		h.Connections = results
 	}
-}
-
-// planConnections returns a probe for each client file on a host and each running voter. Without a quorum
-// a member does not answer reads, so there are none.
-func planConnections(v view.View, h view.HostView) (all []plannedProbe) {
-	found := h.FoundClients
-	for _, a := range plan.PatronictlFiles(h.Name) {
-		if !slices.ContainsFunc(found, func(c clients.Client) bool { return c.Path == a.At }) {
-			found = append(slices.Clip(found), clients.Client{Kind: clients.Patroni, Path: a.At})
-		}
-	}
-	for _, c := range found {
-		f := h.Facts.Files[c.Path]
-		if !v.Linear || !f.Exists || !plan.ListsThisCluster(v, h.Name, plan.ClientFileKinds[c.Kind], f.Content) {
-			continue
-		}
-		a, _ := ClientAccess(v, h, c)
-		for _, m := range v.LivingVoters() {
-			for _, url := range view.ReachableClientURLs(v, m) {
-				r := a.Request
-				r.ListsMembers = false // it depends on the login
-				if r.URL, r.User, r.Password = url, "", ""; r.API == "" || r.UsesTLS() && r.CA == "" {
-					r.API = probe.TCP // how the client talks to etcd is unknown
-				}
-				all = append(all, plannedProbe{request: r, member: m, ClientProbe: view.ClientProbe{
-					Host: h.Name, Kind: c.Kind, File: c.Path, API: r.API, Endpoint: url, MemberHost: v.HostOf(m)}})
-			}
-		}
-	}
-	return all
 }
 
 // probeLogins fills AuthState.Logins from the clients' probes. A login that cannot be probed from its

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/facts"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -104,7 +105,7 @@ func (s *Observer) chooseCertificate(candidates []view.ClientFiles, tried []erro
 	}
 	// Reports show only the first line of an error, and have advice of their own.
 	return nil, "", fmt.Errorf("%w\n%s The inventory can name one with etcd_client_cert and etcd_client_key",
-		none, clientCertificateAdvice)
+		none, facts.ClientCertificateAdvice)
 }
 
 func checkClientUse(c *tls.Config, f view.ClientFiles) error {
@@ -138,10 +139,6 @@ func withoutCertificate(c *tls.Config, why error) *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return nil, why },
 	}
 }
-
-const clientCertificateAdvice = "Copy files/pki from the admin host that created the cluster, " +
-	"name your installer's CA with etcd_ca_cert_from and etcd_ca_key_from in the inventory, or name a client certificate " +
-	"with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."
 
 // Keys returns the admin host's certificates, with the CA that a group's variables name.
 func (s *Observer) Keys(g *inventory.Group) pki.Dir {

@@ -2,8 +2,6 @@ package observe
 
 import (
 	"context"
-	"path"
-	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -15,83 +13,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-func needsClientSearch(scope view.Scope, known view.HostView) bool {
-	return scope.AllHosts && !scope.NoClients || known.Facts.Clock.IsZero()
-}
-
-// addClientSearch adds what is needed about the clients on a host to q, and returns what is new.
-func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool) host.Question {
-	var need host.Question
-	if search {
-		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
-	}
-	for _, c := range h.FoundClients {
-		u := h.Facts.Units[c.Unit]
-		member.Extend(&need, c.Sources(h.Facts))
-		member.Extend(&need, host.Question{Units: c.RequiredUnits(h.Facts)})
-		if c.Kind == clients.Patroni && c.Unit != "" {
-			member.Extend(&need, fenceQuestion(h, c.Unit))
-		}
-		hasAllowlist := c.Kind == clients.Patroni && len(c.Patroni(h.Facts).REST.Allowlist) > 0
-		if hasAllowlist || slices.ContainsFunc(plan.ClientEndpoints(h, c), hasHostName) {
-			need.Files = append(need.Files, view.HostsFile)
-		}
-		if _, found := c.Override(h.Facts); found { // one of these sets it
-			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
-		}
-	}
-	if _, listed := v.Wanted.PostgresOn(h.Name); listed || h.HasPostgres() {
-		pages := []string{v.PatroniRESTURL(h, "patroni")} // readPatroniPages asks for the other pages
-		for _, i := range h.PatroniInstances() {
-			pages = append(pages, view.InstanceURL(v, h, i, "patroni"))
-			if i.DataDir != "" {
-				member.Extend(&need, pgdata.HistoryQuestion(h.Facts, i.Location()))
-			}
-			if i.WritesHBAFile() && i.HBAFile() != "" {
-				need.Files = append(need.Files, i.HBAFile())
-			}
-		}
-		member.Extend(&need, view.PatroniQuestion(v, h, pages...))
-		if v.ReadsPostgresData {
-			askPostgresData(&need, h)
-		}
-		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
-			need.Programs = plan.VIPManagerPaths(h)
-		}
-		need.Addrs = true
-	}
-	more := member.Extend(q, need)
-	if need.Addrs && !q.Addrs {
-		more.Addrs, q.Addrs = true, true
-	}
-	return more
-}
-
-// fenceQuestion asks whether a Patroni has a fence, and if it is stopped, for what that has changed.
-func fenceQuestion(h view.HostView, unit string) host.Question {
-	q := host.Question{Files: []string{view.FenceRecordPath(unit), view.PatroniStopRecordPath(unit)}}
-	if fence := view.FenceOf(h, unit); fence.Stopped {
-		q.Files = append(q.Files, view.StartBlockPath(unit))
-		q.Dirs = []string{path.Dir(view.StartBlockPath(unit))}
-		q.Units = fence.Units
-	}
-	return q
-}
-
-func hasHostName(endpoint string) bool {
-	return view.IsHostName(view.HostOfURL(endpoint))
-}
-
 // findClients completes the observation of a host with its clients.
 func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View) view.HostView {
 	known := last.HostOrZero(h.Name)
-	search := needsClientSearch(scope, known)
+	search := ask.NeedsClientSearch(scope, known)
 	h.FoundClients = known.FoundClients
 	h.Routes = known.Routes
 	if !search && h.HasPostgres() {
@@ -109,7 +40,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 		if search {
 			h.FoundClients = rankedClients(h, v.Wanted, last)
 		}
-		more := addClientSearch(&h.LastQuestion, v, h, search)
+		more := ask.AddClientSearch(&h.LastQuestion, v, h, search)
 		if member.AsksNothing(more) {
 			break
 		}

@@ -14,13 +14,13 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -39,7 +39,7 @@ func (s *Observer) walSegments(ctx context.Context, v view.View, name string) (h
 	names := walNames(v.Spec(name), known.Facts)
 	if len(names) == 0 || s.Now().Sub(known.Taken) > maxListingAge { // etcd adds and deletes segments
 		var facts host.Facts
-		facts, err = h.Look(ctx, host.Question{Globs: walGlobs(v.Spec(name))})
+		facts, err = h.Look(ctx, host.Question{Globs: ask.WalGlobs(v.Spec(name))})
 		names = walNames(v.Spec(name), facts)
 	}
 	if len(names) == 0 {
@@ -50,7 +50,7 @@ func (s *Observer) walSegments(ctx context.Context, v view.View, name string) (h
 
 // walNames returns the WAL files among the facts of a host, in order.
 func walNames(spec inventory.Host, facts host.Facts) []string {
-	for _, pattern := range walGlobs(spec) {
+	for _, pattern := range ask.WalGlobs(spec) {
 		if names := facts.Globs[pattern]; len(names) > 0 {
 			return names
 		}
@@ -272,17 +272,6 @@ func (s *Observer) readDatabaseOf(ctx context.Context, v view.View, c *copies.Co
 	}
 	c.Empty = b.Revision == 0 && (c.Empty || c.Kind != copies.Directory || len(c.Log) > 0 && b.Index >= c.Last)
 	return nil
-}
-
-// --- reading a log ---
-
-// walGlobs returns the glob patterns of a host's WAL files. Members that other tools created
-// may have them directly in the WAL directory.
-func walGlobs(h inventory.Host) []string {
-	if h.WALDir != "" {
-		return []string{path.Join(config.LogIn(h.WALDir), "*.wal"), path.Join(h.WALDir, "*.wal")}
-	}
-	return []string{path.Join(h.DataDir, "member/wal/*.wal")}
 }
 
 // A cachedLog is a cached result of reading a log. fileState identifies the state of the

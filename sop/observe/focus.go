@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -19,7 +20,7 @@ func (s *Observer) Divide(site view.View) Divider {
 	d := Divider{whole: s, site: &site}
 	for _, h := range site.Hosts {
 		mayHaveEtcd := h.FoundInstallation != nil || site.IsSubject(h.Name)
-		if mayHaveEtcd || !isOnlyClient(site, h.Name, view.Scope{}, site) {
+		if mayHaveEtcd || !ask.IsOnlyClient(site, h.Name, view.Scope{}, site) {
 			d.memberHosts = append(d.memberHosts, h.Name)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -71,7 +72,7 @@ func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventor
 	if unit := v.UnitName(spec.Name); hv.Facts.Units[unit].PID != known.Facts.Units[unit].PID {
 		hv.Facts.Processes = withoutKeys(known.Facts.Processes, []string{member.Program})
 	}
-	hv.FoundInstallation = discoverInstallation(v, spec, hv.Facts, known.FoundInstallation)
+	hv.FoundInstallation = ask.DiscoverInstallation(v, spec, hv.Facts, known.FoundInstallation)
 	asked := known.LastQuestion
 	return hv, covers(asked, hv.FoundInstallation.NeededPaths)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -100,7 +101,7 @@ func (s *Observer) inTurn(ctx context.Context, t *turn, conn host.Host) host.Hos
 	return hostInTurn{Host: conn, look: func(q host.Question) (host.Facts, error) {
 		t.asking.Acquire()
 		defer t.asking.Release()
-		if at := slices.IndexFunc(t.answers, func(a hostAnswer) bool { return sameQuestion(a.question, q) }); at >= 0 {
+		if at := slices.IndexFunc(t.answers, func(a hostAnswer) bool { return ask.SameQuestion(a.question, q) }); at >= 0 {
 			return t.answers[at].facts, t.answers[at].err
 		}
 		if t.silence != nil {

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -120,7 +118,7 @@ func (s *Observer) newInspection(v view.View, spec inventory.Host, scope view.Sc
 	in := &inspection{
 		observation:  observation{Observer: s, scope: scope, last: last, v: v},
 		spec:         spec,
-		isOnlyClient: isOnlyClient(v, spec.Name, scope, last),
+		isOnlyClient: ask.IsOnlyClient(v, spec.Name, scope, last),
 		known:        last.HostOrZero(spec.Name),
 		result:       view.HostView{Name: spec.Name},
 	}
@@ -193,38 +191,6 @@ func leastSkew(clock, asked, answered time.Time) time.Duration {
 		return clock.Sub(answered)
 	}
 	return 0
-}
-
-// unreadablePaths lists the paths on a host that could not be read without root.
-func unreadablePaths(h view.HostView) []string {
-	var all []string
-	for p, f := range h.Facts.Files {
-		if view.IsPermissionProblem(f.Problem) && !strings.HasSuffix(p, config.KeptPath("")) { // a copy matters only to the step that makes it
-			all = append(all, p)
-		}
-	}
-	for p, d := range h.Facts.Dirs {
-		if view.IsPermissionProblem(d.Problem) && d.Problem != guessedDirProblem {
-			all = append(all, p)
-		}
-	}
-	for p, sum := range h.Facts.Sums {
-		if sum == "" {
-			all = append(all, p)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// MissingWithoutRoot describes what a View lacks because of missing privileges, one line for each host.
-func MissingWithoutRoot(v view.View) (all []advice.Note) {
-	for _, h := range v.Hosts {
-		if paths := unreadablePaths(h); len(paths) > 0 {
-			all = append(all, advice.NoteOn(h.Name, "not known without root on %s: %s", h.Name, strings.Join(paths, ", ")))
-		}
-	}
-	return all
 }
 
 // scopeIncludes reports whether an observation with this scope includes a host.

@@ -2,102 +2,15 @@ package observe
 
 import (
 	"context"
-	"path"
-	"reflect"
-	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
-
-func placementOf(in *member.Installation) view.Placement {
-	return view.Placement{Layout: in.Layout, DataDir: in.DataDir, WALDir: in.WALDir, PeerURL: in.PeerURL, ClientURL: in.ClientURL}
-}
-
-// installationQuestion asks for the files of an installation and for their kept copies.
-func installationQuestion(in *member.Installation) host.Question {
-	q := host.Question{
-		Units: []string{in.Unit},
-		Files: append([]string{in.JoinDropInPath(), in.PackagedUnitPath(), view.StopRecordBeside(in.UnitPath())}, in.Template.Optional...),
-		Globs: member.UnitPatterns(),
-		Dirs:  slices.Concat(in.DataDirs(), []string{config.ConfDir, in.JoinDropInDir()}, view.InstallationDirs(in)),
-	}
-	files := []string{in.Conf, in.UnitPath()}
-	for _, f := range in.Template.Files {
-		files = append(files, f.Path)
-	}
-	for _, file := range files {
-		if file != "" {
-			q.Files, q.Globs = append(q.Files, file, config.KeptPath(file)), append(q.Globs, view.EarlierCopiesGlob(file))
-		}
-	}
-	if in.Conf != "" {
-		q.Files = append(q.Files, member.RolloutPath(in.Layout))
-	}
-	for _, m := range slices.Concat(in.Rollout.Moves, in.Wanted.Moves) {
-		q.Dirs = append(q.Dirs, m.From.Dir, m.From.Path, m.To.Dir, m.To.Path)
-		if parent := path.Dir(m.To.Path); view.IsWithin(parent, m.To.Dir) {
-			q.Dirs = append(q.Dirs, parent)
-		}
-	}
-	if in.WALDir != "" { // it is to be a link
-		q.Dirs = append(q.Dirs, member.DefaultWALDir(in.DataDir))
-	}
-	if len(in.Wanted.Moves) > 0 {
-		q.Files, q.Globs = append(q.Files, view.Fstab), append(q.Globs, view.EnabledMountUnits)
-	}
-	q.Dirs = append(q.Dirs, in.Rollout.OldCopies...)
-	if in.TLS {
-		q.Files, q.Sums = append(q.Files, in.CA, in.Cert), []string{in.Key}
-	}
-	if in.Form == config.Env || in.Form == config.Flags {
-		q.Files = append(q.Files, member.StartBlock(in.Layout))
-	}
-	if dir := view.WorkingDir(in); dir != "" {
-		q.Globs = append(append(q.Globs, dir), view.WorkingDirGlobs(dir)...)
-	}
-	if in.PeerURL != "" && view.IsHostName(view.HostOfURL(in.PeerURL)) {
-		q.Files = append(q.Files, view.HostsFile)
-	}
-	return q
-}
-
-// discoverInstallation reads the installation in some facts. known is the last discovery, or nil.
-func discoverInstallation(v view.View, spec inventory.Host, facts host.Facts, known *view.Discovery) *view.Discovery {
-	expected := view.InstallationOn(v, spec.Name)
-	var peerURLs []string
-	if _, isInGroup := v.Wanted.Host(spec.Name); !isInGroup && !spec.IsSet(varname.PeerPort) {
-		peerURLs = v.WantedPeerURLs()
-	}
-	reading := member.Read(spec.Name, facts, *expected, spec.IsSet(varname.SystemdUnit), peerURLs...)
-	d := &view.Discovery{Reading: reading, Facts: facts, Assumed: placementOf(expected)}
-	if known != nil {
-		d.NeededPaths = known.NeededPaths
-	}
-	for _, q := range []host.Question{installationQuestion(expected), d.Needed, installationQuestion(&d.Installation), settingsQuestion(v, spec.Name, d.Values)} {
-		member.Extend(&d.NeededPaths, q)
-	}
-	member.Extend(&d.NeededPaths, sharedPathsQuestion(reading))
-	return d
-}
-
-// sharedPathsQuestion asks where the paths of the members on a shared host lead, because two names can be
-// one file, as /bin/etcd and /usr/bin/etcd are. Dirs resolves the links of a file without reading it.
-func sharedPathsQuestion(r member.Reading) (q host.Question) {
-	if len(r.OtherMembers) == 0 {
-		return q
-	}
-	q.Dirs = append(r.Paths(), config.BinaryPath) // where a package installs etcd
-	for _, other := range r.OtherMembers {
-		q.Dirs = append(q.Dirs, other.Paths()...)
-	}
-	return q
-}
 
 // readNamedFiles completes an answer with the files that it names and its question did not
 // ask for. It returns the installation, unless the host is only a client.
@@ -106,7 +19,7 @@ func readNamedFiles(ctx context.Context, v view.View, h host.Host, spec inventor
 	for range depth {
 		var more host.Question
 		if !client {
-			found = discoverInstallation(v, spec, *facts, found)
+			found = ask.DiscoverInstallation(v, spec, *facts, found)
 			more = member.Extend(asked, found.NeededPaths)
 		}
 		if member.AsksNothing(more) {
@@ -127,25 +40,9 @@ func readNamedFiles(ctx context.Context, v view.View, h host.Host, spec inventor
 	// member has no data.
 	if guess := facts.Dirs[spec.DataDir]; found.Opaque && found.DataDir == "" && !guess.Exists && !spec.IsSet(varname.Data) && facts.Units[found.Unit].Enabled == "enabled" {
 		if guess.Problem = "the unit hides where the data is; set etcd_data"; plan.IsHiddenError(found.Problem) {
-			guess.Problem = guessedDirProblem
+			guess.Problem = view.GuessedDirProblem
 		}
 		facts.Dirs = view.MergeFacts(facts.Dirs, map[string]host.Dir{spec.DataDir: guess})
 	}
 	return found, nil
 }
-
-// guessedDirProblem is the problem of a data directory whose path only root could confirm.
-const guessedDirProblem = "permission denied for the configuration that names it"
-
-// sameQuestion compares two questions, apart from the order of their paths.
-func sameQuestion(a, b host.Question) bool {
-	for _, q := range []*host.Question{&a, &b} {
-		for _, list := range []*[]string{&q.Units, &q.Files, &q.Sums, &q.Dirs, &q.Globs, &q.Programs} {
-			*list = slices.Compact(slices.Sorted(slices.Values(*list)))
-		}
-	}
-	return reflect.DeepEqual(a, b)
-}
-
-// A new or restored member gets the files of its installation's template: its own former
-// files, or a sibling's.

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -113,7 +114,7 @@ func (o *observation) beginInspections(ctx context.Context, hosts []inventory.Ho
 	o.reuseHosts(hosts)
 	var asked []int
 	for i, h := range hosts {
-		if scopeIncludes(o.scope, h.Name, isOnlyClient(o.v, h.Name, o.scope, o.last)) {
+		if scopeIncludes(o.scope, h.Name, ask.IsOnlyClient(o.v, h.Name, o.scope, o.last)) {
 			asked = append(asked, i)
 		}
 	}
@@ -232,7 +233,7 @@ func askedWrongPaths(v view.View, h view.HostView) bool {
 		return false
 	}
 	in := view.InstallationOn(v, h.Name)
-	return found.Assumed != placementOf(in) || !covers(found.NeededPaths, installationQuestion(in))
+	return found.Assumed != ask.PlacementOf(in) || !covers(found.NeededPaths, ask.InstallationQuestion(in))
 }
 
 // hasUnaskedAddress reports whether a member is silent at its name, and the hosts have given that name an address since.

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -70,7 +71,7 @@ func (s *Observer) discoverOutsideGroup(ctx context.Context, v view.View, name s
 		return nil, err
 	}
 	asked := member.UseQuestion()
-	member.Extend(&asked, installationQuestion(view.InstallationOn(v, name)))
+	member.Extend(&asked, ask.InstallationQuestion(view.InstallationOn(v, name)))
 	facts, err := s.askHost(ctx, name, h, asked, s.Deadlines[plan.Inspecting])
 	if err != nil {
 		return nil, err

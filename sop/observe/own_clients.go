@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -87,7 +88,7 @@ func (s *Observer) ReadPatroniVersions(ctx context.Context, v view.View) view.Vi
 	s.ForEachHost(ctx, len(hosts), func(n int) {
 		versions := map[string]string{}
 		for _, i := range hosts[n].PatroniInstances() {
-			if hosts[n].Reachable() && i.Unreadable == nil && !isIdle(hosts[n], i.Client) {
+			if hosts[n].Reachable() && i.Unreadable == nil && !ask.IsIdle(hosts[n], i.Client) {
 				versions[i.Path] = s.installedVersion(ctx, v, hosts[n], i)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -32,7 +33,7 @@ func (s *Observer) readPatroniPages(ctx context.Context, v *view.View, scope vie
 	skip := func(int) {}
 	s.ForEachHost(ctx, len(inspected), func(n int) {
 		h := &hosts[inspected[n]]
-		s.readPagesOn(ctx, *v, h, needsClientSearch(scope, last.HostOrZero(h.Name)))
+		s.readPagesOn(ctx, *v, h, ask.NeedsClientSearch(scope, last.HostOrZero(h.Name)))
 	}, skip)
 	v.Hosts = hosts
 }

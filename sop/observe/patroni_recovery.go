@@ -6,27 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
 	"github.com/etcdrill/etcdrill/internal/wait"
-	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
-
-// askPostgresData adds the data directories of the instances on a host to a question.
-func askPostgresData(q *host.Question, h view.HostView) {
-	for _, i := range h.PatroniInstances() {
-		member.Extend(q, host.Question{Files: []string{view.HostsFile}}) // see resolvePostgresHosts
-		if i.DataDir != "" {
-			member.Extend(q, pgdata.Question(h.Facts, i.Location()))
-		}
-	}
-}
 
 // AddPausedScopes returns v with the scopes that a recovery has paused, if all can be read.
 func AddPausedScopes(ctx context.Context, s *Observer, v view.View) view.View {

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -117,7 +118,7 @@ func (s *Observer) addUpgradeQueries(q *host.Question, v view.View, scope view.S
 		q.Package = v.Wanted.Package
 	}
 	if q.Etcd != "" || scope.TrialStart && scope.Host == known.Name {
-		if t, ok := versionTrial(&member.Reader{Host: known.Name, Layout: l, Facts: known.Facts}, s.run.TargetVersion); ok {
+		if t, ok := ask.VersionTrial(&member.Reader{Host: known.Name, Layout: l, Facts: known.Facts}, s.run.TargetVersion); ok {
 			q.Trials = append(q.Trials, t)
 		}
 	}

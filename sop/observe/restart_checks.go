@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -96,13 +97,13 @@ func (s *Observer) trySettings(ctx context.Context, v view.View, m view.MemberSt
 	result, err := s.TryAccess(ctx, v, files)
 	skipped := result.Unchecked
 	if !proven || s.run.TargetVersion != "" { // only then does a run need the last stage
-		skipped = cmp.Or(skipped, whyNoServingTrial(files))
+		skipped = cmp.Or(skipped, ask.WhyNoServingTrial(files))
 	}
 	if problem := unusableBinary(v, m); problem != "" {
 		result = guard.TrialResult{Fault: view.FaultPrerequisite, Found: problem}
 	}
 	if err == nil && result.Fault == view.NoFault && !proven && installed != "" && s.run.TargetVersion == "" { // an upgrade tries the new binary
-		result, err = s.TryStart(ctx, v, NextStart{Files: files, Program: in.Binary, Version: installed})
+		result, err = s.TryStart(ctx, v, ask.NextStart{Files: files, Program: in.Binary, Version: installed})
 	}
 	switch {
 	case err != nil:
@@ -128,29 +129,4 @@ func unusableBinary(v view.View, m view.MemberState) string {
 		return b.Path + " is not executable"
 	}
 	return ""
-}
-
-// UncheckedRestarts says what CheckRestarts has left out.
-func UncheckedRestarts(v view.View) (all []advice.Note) {
-	for _, h := range v.Wanted.Hosts {
-		all = append(all, v.RestartCheckOf(h.Name).Unchecked...)
-	}
-	return all
-}
-
-// RestartWarnings are for a plan that stops the member on a host, and keeps it in the cluster.
-func RestartWarnings(v view.View, name string) []advice.Note {
-	c, in := v.RestartCheckOf(name), view.InstallationOn(v, name)
-	if why := cmp.Or(view.DataLossAtRestart(v, name), c.SettingsError); why != "" {
-		return []advice.Note{advice.NoteOn(name, "as it is now, the member on %s will not start again: %s", name, why)}
-	}
-	fault := in.Problem
-	if fault == nil {
-		fault = guard.CheckSettingsHarmless(v, name, in.Next)
-	}
-	if fault != nil && !plan.IsHiddenError(fault) && view.ReportOn(v, name).Answers() {
-		found := plan.DescribeFound(fault)
-		return []advice.Note{advice.NoteOn(name, "correct this before the member on %s starts again: %s", name, found)}
-	}
-	return c.Unchecked
 }

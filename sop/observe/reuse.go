@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -74,7 +75,7 @@ func (in *inspection) mayReuseAnswer(q host.Question) bool {
 	}
 	rest := in.known // without the connections that would not be tried again
 	rest.Facts.Dials = withoutKeys(rest.Facts.Dials, slices.Collect(maps.Keys(in.knownDials(in.spec.Name, q.Dial))))
-	return view.IsFullyObserved(rest) && sameQuestion(q, in.known.LastQuestion)
+	return view.IsFullyObserved(rest) && ask.SameQuestion(q, in.known.LastQuestion)
 }
 
 // keepHostIdentity reuses the addresses and the system of a client's host if q did not ask for them.

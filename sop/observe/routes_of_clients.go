@@ -4,17 +4,12 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
+	"github.com/etcdrill/etcdrill/sop/facts"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
-
-// silentRouteLife is how long an endpoint that gave no answer is not tried again. Each try may cost a timeout.
-const silentRouteLife = time.Minute
 
 // traceRoutes finds out where the clients that list no member connect to. It does so on the hosts that were
 // searched for clients; the others keep their routes.
@@ -24,19 +19,19 @@ func (s *Observer) traceRoutes(ctx context.Context, v *view.View, scope view.Sco
 	}
 	otherClusters := sync.OnceValue(func() []string { return plan.OtherClusterURLs(*v) })
 	var hosts []*view.HostView
-	var byHost [][]plannedProbe
+	var byHost [][]ask.PlannedProbe
 	for i, h := range v.Hosts {
-		wasSearched := h.Reachable() && !h.Taken.Before(v.Taken) && needsClientSearch(scope, last.HostOrZero(h.Name))
+		wasSearched := h.Reachable() && !h.Taken.Before(v.Taken) && ask.NeedsClientSearch(scope, last.HostOrZero(h.Name))
 		if wasSearched {
 			hosts = append(hosts, &v.Hosts[i])
-			byHost = append(byHost, planRoutes(*v, h, otherClusters))
+			byHost = append(byHost, ask.PlanRoutes(*v, h, otherClusters))
 		}
 	}
-	s.runProbes(ctx, *v, slices.DeleteFunc(slices.Clone(byHost), func(p []plannedProbe) bool { return len(p) == 0 }))
+	s.runProbes(ctx, *v, slices.DeleteFunc(slices.Clone(byHost), func(p []ask.PlannedProbe) bool { return len(p) == 0 }))
 	for i, h := range hosts {
 		var routes []view.Route
 		for _, p := range byHost[i] {
-			routes = append(routes, updatedRoute(*v, knownRoute(*h, p), p))
+			routes = append(routes, updatedRoute(*v, ask.KnownRoute(*h, p), p))
 		}
 		h.Routes = routes
 	}
@@ -45,45 +40,8 @@ func (s *Observer) traceRoutes(ctx context.Context, v *view.View, scope view.Sco
 	}
 }
 
-// planRoutes leaves out a client that is not in use, because its file may be a sample with a stranger's address.
-func planRoutes(v view.View, h view.HostView, otherClusters func() []string) (all []plannedProbe) {
-	for _, c := range h.FoundClients {
-		if c.Kind == clients.Other || isIdle(h, c) {
-			continue
-		}
-		a, _ := ClientAccess(v, h, c)
-		if listsAnyMember(v, h.Name, a.Endpoints) {
-			continue
-		}
-		if config.MeetsCluster(a.Endpoints, slices.Concat(plan.KnownURLs(v, h.Name), otherClusters())) {
-			continue
-		}
-		for _, p := range planProxyProbes(v, h, c, a) {
-			if known := knownRoute(h, p); isStillSilent(v, known) {
-				p.ClientProbe = known.ClientProbe
-			}
-			all = append(all, p)
-		}
-	}
-	return all
-}
-
-// knownRoute returns the zero Route for an endpoint that has not been probed.
-func knownRoute(h view.HostView, p plannedProbe) view.Route {
-	for _, r := range h.RoutesOf(p.File) {
-		if r.Endpoint == p.Endpoint {
-			return r
-		}
-	}
-	return view.Route{}
-}
-
-func isStillSilent(v view.View, r view.Route) bool {
-	return r.Outcome == probe.Unreachable && v.Taken.Sub(r.ProbedAt) < silentRouteLife
-}
-
-func updatedRoute(v view.View, known view.Route, p plannedProbe) view.Route {
-	if isStillSilent(v, known) {
+func updatedRoute(v view.View, known view.Route, p ask.PlannedProbe) view.Route {
+	if ask.IsStillSilent(v, known) {
 		return known
 	}
 	r := view.Route{ClientProbe: p.ClientProbe, ProbedAt: v.Taken, LeadsHere: known.LeadsHere, Members: known.Members}
@@ -99,7 +57,7 @@ const samplesPerMember = 3
 // sampleProxies opens a series of connections through each proxy, and notes which members answer.
 func (s *Observer) sampleProxies(ctx context.Context, v *view.View) {
 	var sampled []*view.Route
-	var series [][]plannedProbe
+	var series [][]ask.PlannedProbe
 	for i, h := range v.Hosts {
 		routes := slices.Clone(h.Routes)
 		v.Hosts[i].Routes = routes
@@ -110,10 +68,10 @@ func (s *Observer) sampleProxies(ctx context.Context, v *view.View) {
 				continue
 			}
 			c := plan.ClientReading(h, r.File)
-			a, _ := ClientAccess(*v, h, c)
+			a, _ := facts.ClientAccess(*v, h, c)
 			a.Endpoints = []string{r.Endpoint}
 			sampled = append(sampled, &routes[n])
-			series = append(series, slices.Repeat(planProxyProbes(*v, h, c, a), samplesPerMember*len(v.Members)))
+			series = append(series, slices.Repeat(ask.PlanProxyProbes(*v, h, c, a), samplesPerMember*len(v.Members)))
 		}
 	}
 	s.runProbes(ctx, *v, series)

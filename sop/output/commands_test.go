@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -132,7 +132,7 @@ func (c commandChecker) procedure(g *fake.Rig, p plan.Procedure) {
 	runner.Site.Caller = testCaller
 	pl, v, err := runner.Explain(g.T.Context(), p)
 	if err == nil {
-		for _, note := range slices.Concat(pl.WarningTexts(), plan.FormatNotes(v, engine.ClosingNotes(p, pl, v)...)) {
+		for _, note := range slices.Concat(pl.WarningTexts(), plan.FormatNotes(v, runnotes.ClosingNotes(p, pl, v)...)) {
 			c.note(note)
 		}
 	}

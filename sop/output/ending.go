@@ -12,6 +12,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
+	"github.com/etcdrill/etcdrill/sop/facts"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -56,7 +58,7 @@ func (o Ending) text(format plan.RefusalFormat) string {
 	var b strings.Builder
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	o.Result.View.Caller = o.Caller
-	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
+	notes := runnotes.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
 	notes = append(notes, engine.PostgresNotesOf(o.Result)...)
 	for _, c := range o.Result.PostgresChanges {
 		notes = append(notes, advice.NoteOn(c.Host, "Warning: %s.", c.Text))
@@ -149,7 +151,7 @@ func (o Ending) achieved() string {
 func (o Ending) followUps() []advice.Note {
 	switch {
 	case o.Err == nil:
-		return engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View)
+		return runnotes.FollowUps(o.Procedure, o.Result.Plan, o.Result.View)
 	case o.Result.Changed:
 		return o.Result.Plan.FollowUps()
 	}
@@ -271,7 +273,7 @@ func (o Ending) reason(diagnosed bool, format plan.RefusalFormat) string {
 		format.OmitsShow = true // continueText has the command
 	}
 	if !diagnosed {
-		observe.AddCredentialSources(&shown, o.Result.View)
+		facts.AddCredentialSources(&shown, o.Result.View)
 	}
 	return shown.Format(format) + mistyped
 }

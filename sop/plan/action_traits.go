@@ -36,7 +36,7 @@ type ActionTraits struct {
 	// CreatesCluster is set if the action prepares a member of a new cluster.
 	CreatesCluster bool
 	// IsDataSource is set if the action makes a member's data the source of a backup or of other
-	// members. See engine/data_rules.go for these three.
+	// members. See rules/data_rules.go for these three.
 	IsDataSource bool
 	// InstallsPrograms is set if the action adds programs or users to a host, so that both have
 	// to be observed again.

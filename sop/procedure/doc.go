@@ -1,6 +1,6 @@
-// Package procedure has the built-in procedures, each in the file of its name, such as
-// add_member.go. Further files of a procedure begin with the same word. What all procedures share
-// is in stages.go, steps.go, safeguards.go, refusals.go, hints.go and hosts.go.
+// Package procedure has what the built-in procedures share: stages, steps, safeguards and hints. The procedures are in
+// its folders, by subject, each in the file of its name, such as membership/add_member.go. Further files of a
+// procedure begin with the same word. The tests of all procedures are here, because most of them run several.
 //
 // A procedure turns a View into a Plan, from the steps of package step and the safeguards of
 // package guard. Its Plan method reads nothing but the View and changes nothing. It must not

@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/procedure/wayback"
+	"github.com/etcdrill/etcdrill/sop/rules"
 )
 
 func TestUpgradeFrom34NamesOnlyAWayBackThatExists(t *testing.T) {
@@ -20,7 +20,7 @@ func TestUpgradeFrom34NamesOnlyAWayBackThatExists(t *testing.T) {
 		fake.InFakeTime(t, voters, func(g *fake.Rig) {
 			g.Runs("3.4.23")
 			g.UpWith()
-			began, err := engine.InitialPlan(upgrade, g.LookAtHosts())
+			began, err := rules.InitialPlan(upgrade, g.LookAtHosts())
 			require.NoError(t, err)
 			require.Contains(t, began.WarningTexts(), "once the last member runs 3.5.35, there is no way back to 3.4.23")
 			require.Equal(t, giveUp, began.GiveUp.String())

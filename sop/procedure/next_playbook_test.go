@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -21,6 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/procedure/auth"
 	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -35,7 +35,7 @@ func observedAsAutobase(g *fake.Rig, p plan.Procedure) view.View {
 }
 
 func followUpsOf(g *fake.Rig, p plan.Procedure, v view.View) (plan.Plan, string) {
-	pl, err := engine.InitialPlan(p, v)
+	pl, err := rules.InitialPlan(p, v)
 	require.NoError(g.T, err)
 	return pl, strings.Join(textfmt.Strings(pl.FollowUps()), "\n")
 }

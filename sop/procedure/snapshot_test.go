@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -90,7 +90,7 @@ func TestKeepSnapshots(t *testing.T) {
 		require.NoError(t, os.WriteFile(name, nil, 0o600))
 		require.NoError(t, os.WriteFile(name+".json", beside, 0o600))
 	}
-	require.NoError(t, engine.PruneSnapshots(s, 2))
+	require.NoError(t, perform.PruneSnapshots(s, 2))
 	left, err := filepath.Glob(filepath.Join(s.StateDir().SnapshotsDir(), "*.db"))
 	require.NoError(t, err)
 	for i := range left {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/observe"
@@ -332,7 +333,7 @@ func (e *execution) restartAfterFailure(ctx context.Context, failed error) error
 func (e *execution) awaitCommands(ctx context.Context, name string) error {
 	ctx, stop := context.WithTimeout(ctx, e.site.Deadlines[plan.Installing])
 	defer stop()
-	return engine.ApplyOnHost(ctx, e.site, name, host.Command{}, e.site.LastObservation())
+	return perform.ApplyOnHost(ctx, e.site, name, host.Command{}, e.site.LastObservation())
 }
 
 func (e *execution) startMember(ctx context.Context, name string, v view.View) error {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -261,7 +261,7 @@ func planAhead(p *part, v view.View) (_ plan.Plan, isPlanned bool) {
 		return plan.Plan{}, false
 	}
 	p.isAhead = true
-	planned, err := engine.InitialPlan(p, v)
+	planned, err := rules.InitialPlan(p, v)
 	if err != nil {
 		return plan.Plan{}, false
 	}
@@ -272,7 +272,7 @@ func planAhead(p *part, v view.View) (_ plan.Plan, isPlanned bool) {
 func (e *execution) planSnapshot(p *part, v view.View) (pl plan.Plan) {
 	built, err := e.procedureOf(e.reads.ctx, p, e.call.Began)
 	if err == nil {
-		pl, err = engine.InitialPlan(built, v)
+		pl, err = rules.InitialPlan(built, v)
 	}
 	if err == nil {
 		return pl

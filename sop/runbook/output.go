@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -222,7 +222,7 @@ func (e *execution) sendInputs(ctx context.Context, s *Step, v view.View) error 
 			return err
 		}
 		file := host.WriteFile{Path: inputFile(o.number), Content: []byte(text), Owner: "root", Group: "root", Mode: 0o600, Secret: true}
-		if err := engine.ApplyOnHost(ctx, e.site, s.host, file, v); err != nil {
+		if err := perform.ApplyOnHost(ctx, e.site, s.host, file, v); err != nil {
 			return err
 		}
 	}
@@ -243,7 +243,7 @@ func (e *execution) fetchOutput(s *Step, record func() error) error {
 		s.progress.Output = text
 		err = record()
 	}
-	err = errors.Join(err, engine.ApplyOnHost(ctx, e.site, s.host, host.RemoveFile{Path: outputFile}, v))
+	err = errors.Join(err, perform.ApplyOnHost(ctx, e.site, s.host, host.RemoveFile{Path: outputFile}, v))
 	if err != nil || s.output.isSecret {
 		return err
 	}

@@ -245,3 +245,6 @@ func HostNames(v View) (names []string) {
 	}
 	return names
 }
+
+// GuessedDirProblem is the problem of a data directory whose path only root could confirm.
+const GuessedDirProblem = "permission denied for the configuration that names it"

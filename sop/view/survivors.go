@@ -10,7 +10,7 @@ import (
 // After a loss of quorum, the survivors are the members that still run and the data of those
 // that are stopped. They are compared by their logs (datadir.Furthest).
 //
-// The most advanced survivor provides the snapshot (procedure/snapshot_donor.go). If it is running and
+// The most advanced survivor provides the snapshot (procedure/backup/snapshot_donor.go). If it is running and
 // has applied its whole log, the snapshot is requested from it. Otherwise its log is first
 // replayed to the end, on a copy of its data, by its own etcd binary forced to be the only
 // member. Only that version of etcd can apply those entries. Entries that are not known to be

@@ -74,8 +74,8 @@ func restoreOnLayout() scenario.Scenario {
 		Quiet:     true,
 		Procedure: "snapshot DIR/s.db",
 		Strikes: []scenario.Strike{
-			{Fault: fault.Write(10)},
-			{At: moment.Afterwards(), Fault: fault.Crash(fault.Voters), Stays: true},
+			scenario.NamedFault{Kind: "write", Value: "10"}.Strike(),
+			scenario.NamedFault{Kind: "crash", Target: fault.Voters}.Lasting(moment.Afterwards()),
 		},
 		Ending: scenario.Ending{Then: []string{restoreSnapshot, checkHealth}},
 	}

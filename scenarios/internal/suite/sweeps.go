@@ -8,7 +8,6 @@ import (
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/scenario"
-	"github.com/etcdrill/etcdrill/scenarios/scenario/mistake"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -57,17 +56,17 @@ func membershipSweeps() []sweepSetup {
 	return []sweepSetup{
 		{name: "add", sampled: true, elsewhere: true, base: scenario.Scenario{Start: scenario.Start{Spares: 1}, Procedure: addSpare}},
 		{name: "remove-leader", sampled: true, elsewhere: true, base: scenario.Scenario{
-			Strikes:   []scenario.Strike{{Fault: fault.Lead(thirdHost)}},
+			Strikes:   []scenario.Strike{scenario.NamedFault{Kind: "lead", Target: thirdHost}.Strike()},
 			Procedure: removeThird,
 		}},
 		{name: "replace", sampled: true, base: scenario.Scenario{
 			Start:     scenario.Start{Spares: 1},
-			Strikes:   []scenario.Strike{{Fault: fault.Lead(thirdHost)}},
+			Strikes:   []scenario.Strike{scenario.NamedFault{Kind: "lead", Target: thirdHost}.Strike()},
 			Procedure: "replaceMember " + thirdHost + " " + spareHost,
 		}},
 		{name: "migrate", unseat: true, elsewhere: true, base: scenario.Scenario{
 			Start:     scenario.Start{Spares: 3},
-			Strikes:   []scenario.Strike{{Fault: fault.Lead(firstHost)}},
+			Strikes:   []scenario.Strike{scenario.NamedFault{Kind: "lead", Target: firstHost}.Strike()},
 			Procedure: "migrate 10.10.10.13,10.10.10.14,10.10.10.15",
 		}},
 	}
@@ -75,17 +74,17 @@ func membershipSweeps() []sweepSetup {
 
 func maintenanceSweeps() []sweepSetup {
 	staleEndpoint := []scenario.Strike{
-		{Fault: fault.Edit(secondHost, config.EnvPath, "https://"+thirdHost+":2379", "https://10.10.10.99:2379")},
+		editOn(secondHost, config.EnvPath, "https://"+thirdHost+":2379", "https://10.10.10.99:2379").Strike(),
 	}
 	upgrade := scenario.Scenario{Start: scenario.Start{Etcd: "3.6.18"}, Procedure: "upgrade 3.7.5"}
 	downgrade := scenario.Scenario{Start: scenario.Start{Etcd: "3.7.5"}, Procedure: "upgrade 3.6.18 -downgrade"}
 	alarmWithoutCause := []scenario.Strike{ // the quota is small only for a while
-		{Fault: fault.Crash(thirdHost), Stays: true},
-		{Fault: fault.SmallQuota(thirdHost, 1<<10), Stays: true},
-		{Fault: fault.Write(1)},
-		{Fault: fault.AwaitAlarm()},
-		{Fault: fault.SmallQuota(thirdHost, 8<<30), Stays: true},
-		{Fault: fault.AwaitAlarm()},
+		scenario.NamedFault{Kind: "crash", Target: thirdHost}.Lasting(moment.At{}),
+		scenario.NamedFault{Kind: "quota", Value: "1KiB", Target: thirdHost}.Lasting(moment.At{}),
+		scenario.NamedFault{Kind: "write", Value: "1"}.Strike(),
+		scenario.NamedFault{Kind: "await-alarm"}.Strike(),
+		scenario.NamedFault{Kind: "quota", Value: "8GiB", Target: thirdHost}.Lasting(moment.At{}),
+		scenario.NamedFault{Kind: "await-alarm"}.Strike(),
 	}
 	return []sweepSetup{
 		{name: "restart", sampled: true, base: scenario.Scenario{Procedure: "restart"}},
@@ -122,28 +121,28 @@ func securitySweeps() []sweepSetup {
 }
 
 func recoverySweeps() []sweepSetup {
-	crashed := scenario.Strike{Fault: fault.Crash(thirdHost), Stays: true}
-	wrongPort := scenario.Strike{Fault: fault.Edit(thirdHost, config.ConfPath, thirdHost+":2379", thirdHost+":2479")}
+	crashed := scenario.NamedFault{Kind: "crash", Target: thirdHost}.Lasting(moment.At{})
+	wrongPort := editOn(thirdHost, config.ConfPath, thirdHost+":2379", thirdHost+":2479").Strike()
 	return []sweepSetup{
 		{name: "restore", base: scenario.Scenario{
 			Start:     scenario.Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}}, // the check makes revisions
-			Strikes:   []scenario.Strike{{Fault: fault.Crash(fault.Voters), Stays: true}},
+			Strikes:   []scenario.Strike{scenario.NamedFault{Kind: "crash", Target: fault.Voters}.Lasting(moment.At{})},
 			Procedure: restoreSnapshot,
 			Quiet:     true,
 		}},
 		{name: "start", base: scenario.Scenario{Strikes: []scenario.Strike{crashed}, Procedure: "startMember " + thirdHost}},
 		{name: "stop", base: scenario.Scenario{
 			Strikes: []scenario.Strike{
-				{Fault: fault.Lead(thirdHost)},
-				{At: moment.Afterwards(), Fault: mistake.StartOnRemoval(thirdHost), Stays: true},
+				scenario.NamedFault{Kind: "lead", Target: thirdHost}.Strike(),
+				scenario.NamedFault{Kind: "start-later", Target: thirdHost}.Lasting(moment.Afterwards()),
 			},
 			Procedure: "stopMember " + thirdHost,
 		}},
 		{name: "repair", base: scenario.Scenario{Strikes: []scenario.Strike{crashed, wrongPort}, Procedure: "repairMember " + thirdHost}},
 		{name: "forget", base: scenario.Scenario{
 			Strikes: []scenario.Strike{
-				{Fault: fault.PowerOff(secondHost), Stays: true},
-				{Fault: fault.PowerOff(thirdHost), Stays: true},
+				scenario.NamedFault{Kind: "power-off", Target: secondHost}.Lasting(moment.At{}),
+				scenario.NamedFault{Kind: "power-off", Target: thirdHost}.Lasting(moment.At{}),
 			},
 			Procedure: "forgetHost " + secondHost + "," + thirdHost,
 			Quiet:     true,
@@ -198,4 +197,9 @@ func sweepDescription(s scenario.Scenario) string {
 	command := scenario.ProcedureOf(s.Procedure).Name
 	return "etcdrill is killed at " + points + " of " + command + ", and the command runs again" + where + ". " +
 		"It must end in the same state as a run without a kill, or an interruption would leave work that nobody finishes."
+}
+
+func editOn(who fault.Role, file, old, replacement string) scenario.NamedFault {
+	options := []scenario.FaultOption{{Name: "old", Value: old}, {Name: "new", Value: replacement}}
+	return scenario.NamedFault{Kind: "edit", Value: file, Target: who, Options: options}
 }

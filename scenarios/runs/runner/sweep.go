@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/execute"
 	"github.com/etcdrill/etcdrill/scenarios/moment"
 	"github.com/etcdrill/etcdrill/scenarios/result"
@@ -51,9 +50,9 @@ func PointScenarios(s scenario.Scenario, base execute.Result, seed int64) []scen
 		k := s
 		k.Sweep, k.FinalState = nil, base.Remains
 		k.Name = pointName(s, a)
-		k.Strikes = append(slices.Clone(s.Strikes), scenario.Strike{At: a, Fault: fault.KillOperator()})
+		k.Strikes = append(slices.Clone(s.Strikes), scenario.NamedFault{Kind: "kill-operator"}.At(a))
 		if s.Sweep.Unseat {
-			k.Strikes = append(k.Strikes, scenario.Strike{At: moment.Afterwards(), Fault: fault.Unseat()})
+			k.Strikes = append(k.Strikes, scenario.NamedFault{Kind: "move-leader"}.At(moment.Afterwards()))
 		}
 		k.Ending = scenario.Then(scenario.Ending{MayDie: true}, scenario.SameAgain) // if it is not killed, the injector reports why
 		if s.Sweep.Elsewhere {

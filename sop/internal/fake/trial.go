@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/observe/ask"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -30,7 +30,7 @@ func (m *Machine) try(t host.Trial) host.Tried {
 	if t.Program == "" {
 		return host.Tried{}
 	}
-	if slices.Contains(t.Args, observe.FirewallTrialName) {
+	if slices.Contains(t.Args, ask.FirewallTrialName) {
 		return host.Tried{Said: m.Firewall}
 	}
 	if slices.Contains(t.Args, activity.TrialName) {

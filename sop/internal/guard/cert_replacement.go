@@ -17,7 +17,7 @@ import (
 )
 
 // Whoever accepts a certificate must accept the one that replaces it. This file decides that, and
-// engine/cert_rule.go applies it to every write.
+// engine/perform/cert_rule.go applies it to every write.
 
 // A CertReplacement is a certificate that is to be written in place of the one that a View has.
 type CertReplacement struct {

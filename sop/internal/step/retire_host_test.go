@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/perform"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/output"
@@ -19,7 +19,7 @@ import (
 
 func mask(g *fake.Rig, name string) {
 	g.T.Helper()
-	require.NoError(g.T, engine.ApplyOnHost(g.T.Context(), g.Operator().Site, name, host.Systemctl{Verb: host.Mask, Unit: config.UnitName}, view.View{}))
+	require.NoError(g.T, perform.ApplyOnHost(g.T.Context(), g.Operator().Site, name, host.Systemctl{Verb: host.Mask, Unit: config.UnitName}, view.View{}))
 }
 
 func TestHostThatTheFirstReleaseMasked(t *testing.T) {

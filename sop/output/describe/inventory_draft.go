@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/facts"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/survey"
@@ -67,7 +68,7 @@ func DraftInventory(ctx context.Context, s *observe.Observer, from inventory.Hos
 		notes += textfmt.WrapText("", "", unread)
 	}
 	if _, err := pki.DirAt(s.PKI).Load(); err != nil || !c.Listed {
-		if seen, commands := observe.FetchCredentials(sources, pki.DirAt(s.PKI), !c.Listed); !seen.IsEmpty() {
+		if seen, commands := facts.FetchCredentials(sources, pki.DirAt(s.PKI), !c.Listed); !seen.IsEmpty() {
 			where := seen.String()
 			if len(commands) > 0 {
 				where += " If your installer keeps its CA on this host, name its files with etcd_ca_cert_from and etcd_ca_key_from instead."

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -97,7 +98,7 @@ func isDueToOldKeys(p pair) bool {
 	}
 	prefix := p.view.HostOrZero(p.cause.Host).ManagedPatroni().Prefix
 	return slices.ContainsFunc(p.view.PatroniScopes, func(scope view.PatroniScope) bool {
-		return scope.Prefix == prefix && isDatabaseGone(scope)
+		return scope.Prefix == prefix && clientadvice.IsDatabaseGone(scope)
 	})
 }
 
@@ -202,7 +203,7 @@ func hasSameRemedy(p pair) bool {
 	if p.cause.Rule.ID == p.effect.Rule.ID && own[0].Calls(advice.TargetPausePatroni) {
 		return false // they are one item already
 	}
-	return areSame(own, offered) || areSame(own, offered[:1])
+	return clientadvice.AreSame(own, offered) || clientadvice.AreSame(own, offered[:1])
 }
 
 func lacksAdviceDuringOutage(p pair) bool {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -88,7 +89,7 @@ func (r Rule) complete(v view.View, found []advice.Finding) (all []Diagnosed) {
 	joinCalls(v, found, advice.TargetStartMember)
 	letsClientsIn := slices.Contains(lockouts, r.ID) || r.ID == "client-fails"
 	if letsClientsIn && len(found) > 0 {
-		clientsOf(v).pauseDuringRepairs(found)
+		clientadvice.ClientsOf(v).PauseDuringRepairs(found)
 	}
 	for _, f := range found {
 		f.Severity = cmp.Or(f.Severity, r.Severity)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/health/service"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -44,17 +43,6 @@ func dropRepeatedQuotes(all []Diagnosed) {
 			all[i].Evidence = slices.DeleteFunc(slices.Clone(d.Evidence), isQuote)
 		}
 		isQuoted[key] = true
-	}
-}
-
-// explainBy makes a symptom the cause of a finding, if it shows one.
-func explainBy(f *advice.Finding, symptom service.Symptom) {
-	if symptom.Cause == "" {
-		return
-	}
-	f.Cause = advice.KnownCause(symptom.Cause)
-	if symptom.Manual != "" {
-		f.Advise(advice.Say(symptom.Manual), symptom.Hint)
 	}
 }
 

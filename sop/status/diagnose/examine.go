@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -80,7 +81,7 @@ func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (vi
 	}
 	v = observe.AddPausedScopes(ctx, s, v)
 	needsChoice := hasPausedPatroniWithoutLeader(v) || hasLeaderlessCluster(v)
-	mayHaveDeadPrimary := needsChoice && clientsOf(v).hasUnreachableHost()
+	mayHaveDeadPrimary := needsChoice && clientadvice.ClientsOf(v).HasUnreachableHost()
 	isLeftBehind := len(recovery.PausedScopes(v)) > 0 || len(recovery.FencedInstances(v)) > 0
 	if v.Linear && needsChoice {
 		v = observe.AddLiveScopes(ctx, s, v, nil)
@@ -147,10 +148,10 @@ func investigateClients(ctx context.Context, s *observe.Observer, v view.View) v
 	v = askOwnClients(ctx, s, v, troubled)
 	for _, c := range troubled {
 		services = append(services, c.Service)
-		if c.prefix != "" && !slices.Contains(prefixes, c.prefix) {
-			prefixes = append(prefixes, c.prefix)
+		if c.Prefix != "" && !slices.Contains(prefixes, c.Prefix) {
+			prefixes = append(prefixes, c.Prefix)
 		}
 	}
 	v = withLoggedRejections(s.ReadServices(ctx, v, services))
-	return withFailedProxies(s.ReadScopes(ctx, v, prefixes))
+	return clientadvice.WithFailedProxies(s.ReadScopes(ctx, v, prefixes))
 }

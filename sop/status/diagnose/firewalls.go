@@ -10,15 +10,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // neededOpenings has both ends of each connection that a client lacks to use etcd. The members come first.
 func neededOpenings(v view.View) []guard.Opening {
 	var incoming, outgoing []guard.Opening
-	for _, r := range probesByClient(v) {
-		for _, p := range r.with(probe.Unreachable) {
-			if !r.isLockedOut(v) || p.Idle || p.MemberHost == "" {
+	for _, r := range clientadvice.ProbesByClient(v) {
+		for _, p := range r.With(probe.Unreachable) {
+			if !r.IsLockedOut(v) || p.Idle || p.MemberHost == "" {
 				continue
 			}
 			port := view.EndpointPort(p.Endpoint)
@@ -44,7 +45,7 @@ func readFirewalls(ctx context.Context, s *observe.Observer, v view.View) view.V
 
 // explainByFirewall offers to open the firewalls. All clients get the same commands, so that they are printed once.
 // It reports whether a firewall is the likely cause of a client's failed probes.
-func explainByFirewall(f *advice.Finding, v view.View, failed clientResults) bool {
+func explainByFirewall(f *advice.Finding, v view.View, failed clientadvice.ClientResults) bool {
 	commands := guard.OpeningCommands(v, neededOpenings(v))
 	var hosts []string
 	for _, c := range commands {

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -29,15 +30,15 @@ func (p pair) effectOfMember() string {
 		return ""
 	}
 	v := p.view
-	c := clientsOf(v).withFile(p.effect.Host, p.effect.Client.File)
+	c := clientadvice.ClientsOf(v).WithFile(p.effect.Host, p.effect.Client.File)
 	member := view.MemberStateOn(v, p.cause.Host)
 	switch {
 	case p.clientHasOwnFault(c):
 		return ""
-	case member.Member.NeverServed() && hasFirstClusterVersion(v) && c.waitsForGateway():
+	case member.Member.NeverServed() && hasFirstClusterVersion(v) && c.WaitsForGateway():
 		return "the cluster's version stays 3.0 until all first members have started, " +
 			"so Patroni asks for /v3alpha, which no member serves"
-	case member.Host == c.host.Name && isCutOffWith(v, member, c):
+	case member.Host == c.Host.Name && isCutOffWith(v, member, c):
 		return member.Host + " is cut off from the members that have the quorum"
 	case dependsOn(v, c, member):
 		return "its endpoint list has no member that serves"
@@ -46,17 +47,17 @@ func (p pair) effectOfMember() string {
 }
 
 // clientHasOwnFault reports whether the client would fail with healthy members too.
-func (p pair) clientHasOwnFault(c siteClient) bool {
+func (p pair) clientHasOwnFault(c clientadvice.SiteClient) bool {
 	isRejected := func(result view.ClientProbe) bool {
 		mayAskForOldAPI := result.ByPatronictl && result.Stage == probe.StageAPI
 		return result.Outcome == probe.Rejected && !mayAskForOldAPI
 	}
-	failsOnItsHost := func(t troubledClient) bool {
+	failsOnItsHost := func(t clientadvice.TroubledClient) bool {
 		shown := t.Cause()
-		return t.wrongSetting != "" || (shown.Cause != "" && !shown.IsLogged)
+		return t.WrongSetting != "" || (shown.Cause != "" && !shown.IsLogged)
 	}
-	hasWrongFile := c.row.File.IsAbsent() || c.row.PrefixDifference != "" || hasWrongEndpoints(p.view, c.host.Name, c.Path)
-	return hasWrongFile || slices.ContainsFunc(c.results, isRejected) ||
+	hasWrongFile := c.Row.File.IsAbsent() || c.Row.PrefixDifference != "" || hasWrongEndpoints(p.view, c.Host.Name, c.Path)
+	return hasWrongFile || slices.ContainsFunc(c.Results, isRejected) ||
 		slices.ContainsFunc(troubledClientsOf(p.view, p.effect.Finding), failsOnItsHost)
 }
 
@@ -64,23 +65,18 @@ func hasFirstClusterVersion(v view.View) bool {
 	return slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Cluster == "3.0.0" })
 }
 
-// waitsForGateway reports whether a Patroni that may use the v3 API has not finished its start.
-func (c siteClient) waitsForGateway() bool {
-	return c.row.Process.IsPresent() && !c.row.Answer.IsPresent() && c.row.Config.Store != "etcd"
-}
-
 // isCutOffWith reports whether neither a member nor a client on its host reaches the other members.
-func isCutOffWith(v view.View, member view.MemberState, c siteClient) bool {
+func isCutOffWith(v view.View, member view.MemberState, c clientadvice.SiteClient) bool {
 	reachesAnother := func(p view.ClientProbe) bool { return p.MemberHost != member.Host && p.Link == probe.LinkWorks }
-	return len(health.FailedPeerConnections(v, member.Host)) > 0 && !slices.ContainsFunc(c.results, reachesAnother)
+	return len(health.FailedPeerConnections(v, member.Host)) > 0 && !slices.ContainsFunc(c.Results, reachesAnother)
 }
 
 // dependsOn reports whether a client lists a member, and knows of none that serves.
-func dependsOn(v view.View, c siteClient, member view.MemberState) bool {
-	endpoints := plan.ClientEndpoints(c.host, c.Client)
-	isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, c.host.Name, m) }
+func dependsOn(v view.View, c clientadvice.SiteClient, member view.MemberState) bool {
+	endpoints := plan.ClientEndpoints(c.Host, c.Client)
+	isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, c.Host.Name, m) }
 	canBeUsed := func(m view.Member) bool { return isListed(m) && v.CountsForQuorum(m) }
-	hasDiscoveredOthers := c.row.Answer.IsPresent() && !c.row.Config.Etcd.UseProxies
+	hasDiscoveredOthers := c.Row.Answer.IsPresent() && !c.Row.Config.Etcd.UseProxies
 	return isListed(member.Member) && !hasDiscoveredOthers && !slices.ContainsFunc(v.Voters(), canBeUsed)
 }
 

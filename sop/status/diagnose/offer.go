@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 
@@ -143,8 +142,6 @@ func (d Diagnosed) firstRepair() advice.Command {
 	}
 	return advice.Command{}
 }
-
-func areSame(a, b []advice.Command) bool { return reflect.DeepEqual(a, b) }
 
 // isOnly reports whether some commands are one call, with the same arguments.
 func isOnly(commands []advice.Command, call advice.Command) bool {

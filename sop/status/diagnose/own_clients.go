@@ -2,27 +2,27 @@ package diagnose
 
 import (
 	"context"
-	"regexp"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
 // askOwnClients lets each Patroni that fails repeat the probes that have not failed: against one member, and
 // against the others if that one is rejected. A success, or a rejection at a known stage, replaces the probe's result.
-func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubled []troubledClient) view.View {
-	isFailing := map[clientFile]bool{}
+func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubled []clientadvice.TroubledClient) view.View {
+	isFailing := map[clientadvice.ClientFile]bool{}
 	for _, c := range troubled {
 		hasProcess := c.Runs() || c.HasExited()
-		isFailing[clientFile{c.Host, c.client.Path}] = hasProcess && c.trouble != "" && c.trouble != notStreaming
+		isFailing[clientadvice.ClientFile{Host: c.Host, Path: c.Client.Path}] = hasProcess && c.Trouble != "" && c.Trouble != notStreaming
 	}
 	var first, others []view.ClientProbe
 	for _, p := range v.ClientProbes() {
 		switch {
-		case !isFailing[fileOf(p)] || !observe.MayRepeatWithPatronictl(v, p):
-		case len(first) > 0 && fileOf(first[len(first)-1]) == fileOf(p):
+		case !isFailing[clientadvice.FileOf(p)] || !observe.MayRepeatWithPatronictl(v, p):
+		case len(first) > 0 && clientadvice.FileOf(first[len(first)-1]) == clientadvice.FileOf(p):
 			others = append(others, p)
 		default:
 			first = append(first, p)
@@ -32,7 +32,7 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 	results := s.RepeatWithPatronictl(ctx, v, first)
 	rejected := slices.DeleteFunc(slices.Clone(results), showsNoCause)
 	others = slices.DeleteFunc(others, func(p view.ClientProbe) bool {
-		return !slices.ContainsFunc(rejected, func(own view.ClientProbe) bool { return fileOf(own) == fileOf(p) })
+		return !slices.ContainsFunc(rejected, func(own view.ClientProbe) bool { return clientadvice.FileOf(own) == clientadvice.FileOf(p) })
 	})
 	results = append(results, s.RepeatWithPatronictl(ctx, v, others)...)
 
@@ -41,7 +41,9 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 		if own.Outcome != probe.Accepted && showsNoCause(own) {
 			continue
 		}
-		isRepeated := func(p view.ClientProbe) bool { return fileOf(p) == fileOf(own) && p.Endpoint == own.Endpoint }
+		isRepeated := func(p view.ClientProbe) bool {
+			return clientadvice.FileOf(p) == clientadvice.FileOf(own) && p.Endpoint == own.Endpoint
+		}
 		all[slices.IndexFunc(all, isRepeated)] = own
 	}
 	view.SetClientProbes(&v, all)
@@ -53,18 +55,18 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 func withLoggedRejections(v view.View) view.View {
 	all := slices.Clone(v.ClientProbes())
 	for _, t := range troubledClients(v, v.Hosts...) {
-		reason := t.loggedVerifyFailure()
+		reason := t.LoggedVerifyFailure()
 		if reason == "" {
 			continue
 		}
-		c := clientsOf(v).withFile(t.Host, t.client.Path)
-		changed, _ := c.changedFile()
-		wasTried := slices.ContainsFunc(c.results, func(p view.ClientProbe) bool { return p.ByPatronictl })
-		if changed != "" || wasTried || c.row.Key.IsPresent() {
+		c := clientadvice.ClientsOf(v).WithFile(t.Host, t.Client.Path)
+		changed, _ := c.ChangedFile()
+		wasTried := slices.ContainsFunc(c.Results, func(p view.ClientProbe) bool { return p.ByPatronictl })
+		if changed != "" || wasTried || c.Row.Key.IsPresent() {
 			continue
 		}
 		for i, p := range all {
-			if fileOf(p) == (clientFile{t.Host, c.Path}) && observe.MayRepeatWithPatronictl(v, p) {
+			if clientadvice.FileOf(p) == (clientadvice.ClientFile{Host: t.Host, Path: c.Path}) && observe.MayRepeatWithPatronictl(v, p) {
 				all[i].Outcome = probe.Rejected
 				all[i].Stage = probe.StageServerCert
 				all[i].Reason = reason
@@ -75,21 +77,3 @@ func withLoggedRejections(v view.View) view.View {
 	view.SetClientProbes(&v, all)
 	return v
 }
-
-// bareVerifyFailure is all that pyOpenSSL says. Python's own ssl adds the reason.
-const bareVerifyFailure = "certificate verify failed"
-
-// failedVerification does not match the errors of PostgreSQL's own connections.
-var failedVerification = regexp.MustCompile(`SSLError.*(` + bareVerifyFailure + `(?:: [^(]*[^(\s])?)`)
-
-// loggedVerifyFailure returns the error with which a Patroni has rejected a server's certificate, or "".
-func (c troubledClient) loggedVerifyFailure() string {
-	for _, q := range c.Quotes() {
-		if match := failedVerification.FindStringSubmatch(q.Text); match != nil {
-			return match[1]
-		}
-	}
-	return ""
-}
-
-func fileOf(p view.ClientProbe) clientFile { return clientFile{p.Host, p.File} }

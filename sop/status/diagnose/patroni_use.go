@@ -3,6 +3,7 @@ package diagnose
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -23,26 +24,26 @@ const (
 
 // EtcdUses judges the managed Patroni on each host. It leaves out those that use another store.
 func EtcdUses(v view.View) map[string]EtcdUse {
-	isDown, results := etcdIsDown(v), accessByFile(v)
+	isDown, results := etcdIsDown(v), clientadvice.AccessByFile(v)
 	uses := map[string]EtcdUse{}
 	for _, r := range census.Instances(v) {
-		h, access := v.HostOrZero(r.Host), results[clientFile{r.Host, r.Config.Path}]
+		h, access := v.HostOrZero(r.Host), results[clientadvice.ClientFile{Host: r.Host, Path: r.Config.Path}]
 		// Before a restore onto other hosts, the inventory no longer has the members that Patroni lists.
-		mayBeStranded := isDown && r.ListsUnknownMembers() && reportedLoss(h, r.Status, access) != ""
+		mayBeStranded := isDown && r.ListsUnknownMembers() && clientadvice.ReportedLoss(h, r.Status, access) != ""
 		switch {
 		case r.Config.Client != h.PatroniClient():
 		case !r.MayUseCluster() && !mayBeStranded:
 		case !r.Answer.IsPresent():
 			uses[r.Host] = UseUnanswered
-		case access != accessFails && reportedLoss(h, r.Status, access) != "" && v.LoopHangs(h, r.Config):
+		case access != clientadvice.AccessFails && clientadvice.ReportedLoss(h, r.Status, access) != "" && v.LoopHangs(h, r.Config):
 			uses[r.Host] = UseLoopHangs
-		case isDown || access == accessFails || reportedLoss(h, r.Status, access) != "":
+		case isDown || access == clientadvice.AccessFails || clientadvice.ReportedLoss(h, r.Status, access) != "":
 			uses[r.Host] = UseLost
-		case !confirmsAccess(h, r.Status):
+		case !clientadvice.ConfirmsAccess(h, r.Status):
 			uses[r.Host] = UseUnconfirmed
 		case r.Key.IsAbsent():
 			uses[r.Host] = UseNoKey
-		case access == accessNotChecked:
+		case access == clientadvice.AccessNotChecked:
 			uses[r.Host] = UseNotProbed
 		default:
 			uses[r.Host] = UseWorks

@@ -10,12 +10,13 @@ import (
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/facts"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -47,7 +48,7 @@ func accessRules() []Rule {
 }
 
 func clientCertificateUnusable(v view.View) []advice.Finding {
-	all := observe.ClientCertificateUnusable(v)
+	all := facts.ClientCertificateUnusable(v)
 	rejecting := v.MemberStatesWhere(func(s view.MemberState) bool {
 		return s.Report.FailedWith(view.FailedClientRejected)
 	})
@@ -84,7 +85,7 @@ func credentialsMissing(v view.View) []advice.Finding {
 	if problem != "" {
 		f.Evidence = advice.SeenOn("", problem)
 	}
-	if problem == "" || len(observe.MissingWithoutRoot(v)) > 0 {
+	if problem == "" || len(facts.MissingWithoutRoot(v)) > 0 {
 		f.Add("If the members have " + config.PassPath + ", -sudo reads the password from there.")
 		f.Recommend(advice.StatusAsRoot())
 	}
@@ -131,7 +132,7 @@ func credentialsRejected(v view.View) []advice.Finding {
 			Cause:   advice.KnownCause("etcd requires that role for all administration, even for a snapshot."),
 			Advice: advice.Steps{
 				advice.Say("Log in as root, or grant the role."),
-				advice.Do(setUpEtcdctl(v), guard.GrantRootRole(v)).OnlyIf("that user may read and change everything"),
+				advice.Do(clientadvice.SetUpEtcdctl(v), guard.GrantRootRole(v)).OnlyIf("that user may read and change everything"),
 			},
 		}}
 	}
@@ -154,7 +155,7 @@ func caMismatch(v view.View) []advice.Finding {
 	if v.AllMembersServe() { // only procedures that issue certificates need that CA
 		f.Severity = advice.SeverityInfo
 	}
-	return observe.WithCredentialSources(v, f)
+	return facts.WithCredentialSources(v, f)
 }
 
 func clusterChanged(v view.View) []advice.Finding {

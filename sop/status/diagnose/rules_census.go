@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -47,28 +48,16 @@ func unexplainedMembers(v view.View, known []Diagnosed) (all []advice.Finding) {
 	return all
 }
 
-// instancesWith returns the rows that have one of some conflicts. An outage of etcd explains any of them.
-func instancesWith(v view.View, conflicts ...census.Conflict) []census.Instance {
-	if !v.Linear || len(v.Alarms()) > 0 {
-		return nil
-	}
-	return slices.DeleteFunc(census.Instances(v), func(r census.Instance) bool {
-		return !slices.Contains(conflicts, r.Conflict())
-	})
-}
-
-const twoPrimariesHint = "Restart no Patroni of that cluster: one that finds no leader key can become a second primary."
-
 func patronisWithOtherStore(v view.View) (all []advice.Finding) {
-	for _, r := range instancesWith(v, census.OtherStore, census.PerhapsOtherStore) {
+	for _, r := range clientadvice.InstancesWith(v, census.OtherStore, census.PerhapsOtherStore) {
 		f := advice.Finding{
 			Host:     r.Host,
 			Message:  "Patroni on " + r.Host + " keeps its key in this etcd, but " + r.Config.Path,
 			Cause:    advice.KnownCause("Patroni stays with its etcd at a reload, and follows its file at the next start."),
 			Evidence: advice.SeenOn(r.Host, r.String()),
-			Advice: advice.Steps{advice.Say(twoPrimariesHint + " Put this cluster's endpoints back into that file: " +
+			Advice: advice.Steps{advice.Say(clientadvice.TwoPrimariesHint + " Put this cluster's endpoints back into that file: " +
 				strings.Join(v.VoterURLs(), ",") + ". To move etcd to other hosts, use migrate."),
-				advice.Do(editFile(r.Host, r.Config.Path)).Afterwards()},
+				advice.Do(clientadvice.EditFile(r.Host, r.Config.Path)).Afterwards()},
 		}
 		if r.Conflict() == census.OtherStore {
 			f.Message += " names " + r.Store.Text
@@ -85,22 +74,22 @@ func patronisWithOtherStore(v view.View) (all []advice.Finding) {
 // patronisWithOtherPrefix finds the instances that already use other keys than their cluster. unexplainedInstances
 // has those whose file was only edited.
 func patronisWithOtherPrefix(v view.View) (all []advice.Finding) {
-	for _, r := range instancesWith(v, census.NoConflict) {
+	for _, r := range clientadvice.InstancesWith(v, census.NoConflict) {
 		if r.PrefixDifference == "" || !r.Key.IsPresent() {
 			continue
 		}
-		site := clientsOf(v)
-		c := site.withFile(r.Host, r.Config.Path)
-		f := advice.Finding{Host: r.Host, Client: c.subject(), Message: r.PrefixDifference,
+		site := clientadvice.ClientsOf(v)
+		c := site.WithFile(r.Host, r.Config.Path)
+		f := advice.Finding{Host: r.Host, Client: c.Subject(), Message: r.PrefixDifference,
 			Cause: advice.KnownCause("Instances with different keys do not see each other, " +
 				"so each side can have a primary.")}
 		f.Instruct("Find out which side has your data, and give the other side the same value. " +
 			"An instance that changes sides loses the rows that only it has.")
 		condition := "the file on " + r.Host + " was the wrong one, and you have corrected it and saved those rows"
 		if c.Unit == "" {
-			f.Add(site.restartOf(c).note)
+			f.Add(site.RestartOf(c).Note)
 		} else { // a pause would be written under the other side's keys
-			f.Advise(advice.Do(site.startCommand(c, host.Restart)).OnlyIf(condition))
+			f.Advise(advice.Do(site.StartCommand(c, host.Restart)).OnlyIf(condition))
 		}
 		all = append(all, f)
 	}
@@ -108,7 +97,7 @@ func patronisWithOtherPrefix(v view.View) (all []advice.Finding) {
 }
 
 func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding) {
-	for _, r := range instancesWith(v, census.NoKey) {
+	for _, r := range clientadvice.InstancesWith(v, census.NoKey) {
 		explains := func(d Diagnosed) bool {
 			return d.Severity != advice.SeverityInfo && d.Host == r.Host && d.Explains(safeguard.PostgresSound)
 		}
@@ -122,7 +111,7 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 			Evidence: advice.SeenOn(r.Host, r.String()),
 			Advice:   advice.Steps{advice.Say("If etcd has just come back, wait for Patroni's next loop.")},
 		}
-		clientsOf(v).adviseMissingKey(&f)
+		clientadvice.ClientsOf(v).AdviseMissingKey(&f)
 		if r.PrefixDifference != "" {
 			f.Message += " below " + r.Config.Prefix
 			f.Evidence = advice.SeenOn(r.Host, r.PrefixDifference)
@@ -131,30 +120,4 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 		all = append(all, f)
 	}
 	return all
-}
-
-// adviseMissingKey restarts a Patroni that may follow a leader in another etcd only if it finds one in this etcd.
-func (s siteClients) adviseMissingKey(f *advice.Finding) {
-	c := s.withFile(f.Host, f.Client.File)
-	if seesLeader := c.row.Answer.IsPresent() && !c.row.Status.Unlocked; !seesLeader {
-		works := accessByFile(s.view)[clientFile{f.Host, c.Path}] == accessWorks
-		if !works || !s.explainByUnloadedFile(f, c) {
-			s.restartOf(c).offer(f, "that does not help")
-		}
-		return
-	}
-	f.Cause = advice.UnknownCauseWith("it sees a leader, so it may still use the etcd, namespace or scope " +
-		"that its file had at its start")
-	const undo = "Undo any change of those settings, and check that its name is unique."
-	edit := editFile(f.Host, c.Path)
-	if !s.wouldJoinAsReplica(c) {
-		f.Advise(advice.Say(twoPrimariesHint+" "+undo), advice.Do(edit).Afterwards())
-		return
-	}
-	f.Advise(advice.Say(undo), advice.Choices{{
-		Keeps:    "the process as it runs",
-		OnlyIf:   "its file is wrong",
-		Commands: []advice.Command{edit},
-	}})
-	s.restartOf(c).offer(f, "its file is right, and it is a replica of the primary that uses this etcd")
 }

@@ -1,20 +1,14 @@
 package diagnose
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -53,95 +47,26 @@ func clientProbeRules() []Rule {
 	}
 }
 
-// clientResults are the probes of one client.
-type clientResults []view.ClientProbe
-
-// probesByClient groups the probes. If a Patroni's file cannot be read, it may not use the member that
-// its host cannot connect to. That failure counts only if Patroni reports a problem too.
-func probesByClient(v view.View) (all []clientResults) {
-	for _, p := range v.ClientProbes() {
-		if p.Outcome == probe.NotChecked && p.Link == probe.LinkFails && isMainPatroni(v, p) && reportsTrouble(v, p.Host) {
-			p.Outcome = probe.Unreachable
-		}
-		if n := len(all); n == 0 || all[n-1][0].Host != p.Host || all[n-1][0].File != p.File {
-			all = append(all, nil)
-		}
-		all[len(all)-1] = append(all[len(all)-1], p)
-	}
-	return all
-}
-
-// isMainPatroni reports whether a probe is of the Patroni whose state its host reports.
-func isMainPatroni(v view.View, p view.ClientProbe) bool {
-	return p.File == v.HostOrZero(p.Host).PatroniClient().Path
-}
-
-// reportsTrouble reports whether the Patroni on a host shows any sign of having lost etcd.
-func reportsTrouble(v view.View, name string) bool {
-	m, err := v.PatroniStatusOn(name)
-	return err == nil && (m.Failsafe || m.Unlocked || !m.Fresh(v.HostOrZero(name).Facts.Clock, step.MaxPatroniSilence))
-}
-
-func (r clientResults) with(outcome probe.Outcome) clientResults {
-	return slices.DeleteFunc(slices.Clone(r), func(p view.ClientProbe) bool { return p.Outcome != outcome })
-}
-
-// isLockedOut reports whether a request failed and none succeeded or may have.
-func (r clientResults) isLockedOut(v view.View) bool {
-	return len(r.with(probe.Rejected))+len(r.with(probe.Unreachable)) > 0 && len(r.with(probe.Accepted)) == 0 && len(r.unchecked(v)) == 0
-}
-
-// unchecked returns the probes that were not made although their member serves.
-func (r clientResults) unchecked(v view.View) clientResults {
-	return slices.DeleteFunc(r.with(probe.NotChecked), func(p view.ClientProbe) bool {
-		isDown := p.MemberHost != "" && !census.MemberOn(v, p.MemberHost).Alive
-		return !v.Linear || isDown
-	})
-}
-
-func (r clientResults) memberHosts() string {
-	var hosts []string
-	for _, p := range r {
-		hosts = append(hosts, cmp.Or(p.MemberHost, view.WithoutScheme(p.Endpoint)))
-	}
-	slices.Sort(hosts)
-	return strings.Join(slices.Compact(hosts), ", ")
-}
-
-// finding describes failed probes of one client. It is only a note if the client is not in use.
-func (r clientResults) finding(failure string) advice.Finding {
-	p := r[0]
-	f := advice.Finding{
-		Host:    p.Host,
-		Client:  advice.Client{Name: p.Kind.Title(), File: p.File},
-		Message: fmt.Sprintf("%s %s %s: %s", p.Client(), failure, r.memberHosts(), p.Reason),
-	}
-	if p.Idle {
-		f.Severity, f.Message = advice.SeverityInfo, f.Message+"; this client does not run"
-	}
-	return f
-}
-
 func clientsRejected(v view.View) (all []advice.Finding) {
-	site, stages := sync.OnceValue(func() siteClients { return clientsOf(v) }), map[clientFile]probe.Stage{}
-	repairs := map[clientFile]clientRepair{}
-	for _, r := range probesByClient(v) {
-		rejected := r.with(probe.Rejected)
+	site, stages := sync.OnceValue(func() clientadvice.SiteClients { return clientadvice.ClientsOf(v) }), map[clientadvice.ClientFile]probe.Stage{}
+	repairs := map[clientadvice.ClientFile]clientadvice.ClientRepair{}
+	for _, r := range clientadvice.ProbesByClient(v) {
+		rejected := r.With(probe.Rejected)
 		if len(rejected) == 0 {
 			continue
 		}
-		f, file := rejected.finding("cannot use etcd on"), fileOf(rejected[0])
-		if r.failsOnlyAtStart(v) {
-			f = rejected.finding("works, but at its next start would get no member list from")
+		f, file := rejected.Finding("cannot use etcd on"), clientadvice.FileOf(rejected[0])
+		if r.FailsOnlyAtStart(v) {
+			f = rejected.Finding("works, but at its next start would get no member list from")
 			f.Severity = advice.SeverityWarning
 		}
-		repairs[file] = site().explainRejection(&f, r.reasons())
+		repairs[file] = site().ExplainRejection(&f, r.Reasons())
 		stages[file] = rejected[0].Stage
 		all = append(all, withoutCommandsIfNote(f))
 	}
 	if len(all) > 0 {
-		offerTrust(v, site().primariesFirst(all), repairs)
-		site().offerLogins(all, stages)
+		clientadvice.OfferTrust(v, site().PrimariesFirst(all), repairs)
+		site().OfferLogins(all, stages)
 	}
 	return all
 }
@@ -155,13 +80,13 @@ func withoutCommandsIfNote(f advice.Finding) advice.Finding {
 }
 
 func clientsCannotConnect(v view.View) (all []advice.Finding) {
-	site := sync.OnceValue(func() siteClients { return clientsOf(v) })
-	for _, r := range patronisWithWrongEndpoints(v) {
-		all = append(all, site().wrongEndpointsFinding(r))
+	site := sync.OnceValue(func() clientadvice.SiteClients { return clientadvice.ClientsOf(v) })
+	for _, r := range clientadvice.PatronisWithWrongEndpoints(v) {
+		all = append(all, site().WrongEndpointsFinding(r))
 	}
-	for _, r := range probesByClient(v) {
-		unreachable := r.with(probe.Unreachable)
-		if !r.isLockedOut(v) { // the finding about the partition says enough
+	for _, r := range clientadvice.ProbesByClient(v) {
+		unreachable := r.With(probe.Unreachable)
+		if !r.IsLockedOut(v) { // the finding about the partition says enough
 			unreachable = slices.DeleteFunc(slices.Clone(unreachable), func(p view.ClientProbe) bool {
 				return isCutOff(v, p.Host) || isCutOff(v, p.MemberHost)
 			})
@@ -169,78 +94,21 @@ func clientsCannotConnect(v view.View) (all []advice.Finding) {
 		if len(unreachable) == 0 {
 			continue
 		}
-		f, p := unreachable.finding("cannot connect to etcd on"), unreachable[0]
+		f, p := unreachable.Finding("cannot connect to etcd on"), unreachable[0]
 		explainConnection(&f, health.FailedConnection{From: p.Host, To: p.Endpoint, Problem: p.Reason}, "client")
 		f.Instruct("Check " + p.Kind.SettingNames().Endpoints + " in " + p.File + ", listen-client-urls of the members, " +
 			"the names in /etc/hosts or DNS, and the firewall and the routes between these hosts.")
-		if !r.isLockedOut(v) { // it fails over to another member
+		if !r.IsLockedOut(v) { // it fails over to another member
 			f.Severity = advice.SeverityInfo
 		}
 		if p.MemberHost == "" {
-			site().adviseProxy(&f, p)
+			site().AdviseProxy(&f, p)
 		} else if !explainByFirewall(&f, v, unreachable) {
-			site().restartOf(site().withFile(p.Host, p.File)).offer(&f, "you have corrected the endpoints")
+			site().RestartOf(site().WithFile(p.Host, p.File)).Offer(&f, "you have corrected the endpoints")
 		}
 		all = append(all, withoutCommandsIfNote(f))
 	}
 	return all
-}
-
-// An etcdAccess is what the probes show about one Patroni.
-type etcdAccess int
-
-const (
-	accessNotChecked etcdAccess = iota
-	accessWorks
-	accessFails // on every member
-)
-
-// A clientFile identifies a client by its configuration.
-type clientFile struct{ host, path string }
-
-func accessByFile(v view.View) map[clientFile]etcdAccess {
-	all := map[clientFile]etcdAccess{}
-	for _, r := range probesByClient(v) {
-		switch file := (clientFile{r[0].Host, r[0].File}); {
-		case r.failsOnlyAtStart(v):
-			all[file] = accessWorks
-		case r.isLockedOut(v):
-			all[file] = accessFails
-		case len(r.with(probe.Accepted)) > 0:
-			all[file] = accessWorks
-		}
-	}
-	for _, r := range patronisWithWrongEndpoints(v) {
-		all[clientFile{r.Host, r.Config.Path}] = accessFails
-	}
-	return all
-}
-
-// maxLoopTime is the longest time between two reads of etcd by a Patroni that has it. It allows for twice
-// the default loop_wait, because a Patroni without etcd is not asked for its own.
-const maxLoopTime = 25 * time.Second
-
-// reportedLoss returns how a Patroni reports that it cannot use etcd, or "". Replicas report failsafe
-// mode too when only their primary has lost etcd, and a primary still reports it after etcd is back.
-func reportedLoss(h view.HostView, m dcs.Report, access etcdAccess) string {
-	silence := h.Facts.Clock.Sub(m.LastSeen).Round(time.Second)
-	isOverdue := !m.Fresh(h.Facts.Clock, maxLoopTime)
-	mayHaveRecovered := access == accessWorks && !m.Unlocked && !isOverdue
-	switch {
-	case !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence):
-		return fmt.Sprintf("last reached etcd %v ago", silence)
-	case m.Failsafe && m.Leads() && !mayHaveRecovered:
-		return "keeps its primary running in failsafe mode"
-	case m.Unlocked && isOverdue:
-		return fmt.Sprintf("sees no leader key, and last reached etcd %v ago", silence)
-	}
-	return ""
-}
-
-// confirmsAccess reports whether a Patroni's own report shows that it uses etcd. The probe cannot show that,
-// because it logs in again and opens a new connection.
-func confirmsAccess(h view.HostView, m dcs.Report) bool {
-	return !m.Unlocked && m.Fresh(h.Facts.Clock, maxLoopTime)
 }
 
 // patronisWithoutEtcd goes by what each instance reports, which needs neither root nor a probe.
@@ -248,64 +116,19 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 	if !v.Linear || len(v.Alarms()) > 0 {
 		return nil
 	}
-	site, results := clientsOf(v), accessByFile(v)
-	for _, r := range site.rows {
-		h, access := v.HostOrZero(r.Host), results[clientFile{r.Host, r.Config.Path}]
-		if !r.Answer.IsPresent() || access == accessFails { // other rules report those
+	site, results := clientadvice.ClientsOf(v), clientadvice.AccessByFile(v)
+	for _, r := range site.Rows {
+		h, access := v.HostOrZero(r.Host), results[clientadvice.ClientFile{Host: r.Host, Path: r.Config.Path}]
+		if !r.Answer.IsPresent() || access == clientadvice.AccessFails { // other rules report those
 			continue
 		}
-		switch loss := reportedLoss(h, r.Status, access); {
+		switch loss := clientadvice.ReportedLoss(h, r.Status, access); {
 		case loss == "" || !r.MayUseCluster():
 		case v.LoopHangs(h, r.Config):
-			all = append(all, site.hungLoopFinding(site.withFile(r.Host, r.Config.Path), loss))
+			all = append(all, site.HungLoopFinding(site.WithFile(r.Host, r.Config.Path), loss))
 		default:
-			all = append(all, site.lossFinding(v, site.withFile(r.Host, r.Config.Path), loss, access))
+			all = append(all, site.LossFinding(v, site.WithFile(r.Host, r.Config.Path), loss, access))
 		}
 	}
 	return all
-}
-
-// patroniName names an instance in a message, with its file if its host has several.
-func patroniName(c siteClient) string {
-	if c.Client != c.host.PatroniClient() {
-		return "Patroni on " + c.host.Name + " (" + c.Path + ")"
-	}
-	return "Patroni on " + c.host.Name
-}
-
-func (s siteClients) hungLoopFinding(c siteClient, loss string) advice.Finding {
-	f := advice.Finding{
-		Host:    c.host.Name,
-		Client:  c.subject(),
-		Message: "the loop of " + patroniName(c) + " hangs: its /liveness answers 503, and it " + loss,
-		Cause:   advice.KnownCause("Patroni's loop has stopped running, so it renews no key and takes no part in a failover."),
-	}
-	f.Instruct("Find out what it waits for, such as a query to PostgreSQL, a disk or a script. " +
-		"Its sessions in pg_stat_activity have an application_name that begins with Patroni.")
-	s.restartOf(c).offer(&f, "the loop does not run again after you have removed the cause")
-	return f
-}
-
-func (s siteClients) lossFinding(v view.View, c siteClient, loss string, access etcdAccess) advice.Finding {
-	f := advice.Finding{Host: c.host.Name, Client: c.subject(), Message: patroniName(c) + " " + loss,
-		Advice: advice.Steps{advice.Say("If etcd has just come back, wait for Patroni's next loop.")}}
-	if access != accessWorks {
-		f.Add("Otherwise read Patroni's log on that host.")
-		if !c.row.File.WasRead() {
-			f.Recommend(advice.StatusAsRoot())
-		} else {
-			s.restartOf(c).offer(&f, "Patroni does not recover after you have removed the cause")
-		}
-		return f
-	}
-	f.Message += ", although a new connection with its settings works"
-	if !s.explainByUnloadedFile(&f, c) {
-		if on, known := v.AuthEnabled(); known && !on {
-			f.Add("The process may hold old settings, or its loop may be blocked.")
-		} else {
-			f.Add("The process may hold old settings, or a token of the cluster from before a restore.")
-		}
-		s.restartOf(c).offer(&f, "that does not help")
-	}
-	return f
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/facts"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/health/service"
@@ -14,48 +15,33 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
-
-// A troubledClient is a Patroni or a vip-manager that seems to fail while etcd serves.
-type troubledClient struct {
-	service.Service
-	client clients.Client
-	prefix string // of a Patroni's keys
-	// trouble says how it seems to fail. It is empty if only a probe has failed, which has its own rules.
-	trouble string
-	// proof is the level of a logged error that makes the trouble a failure, and not a passing state.
-	proof          servicelog.Level
-	isDisabled     bool
-	isInconsistent bool // by its row in the census
-	// wrongSetting is a setting that may explain the trouble; empty if none was found.
-	wrongSetting string
-}
 
 // notStreaming is a trouble of PostgreSQL that etcd has no part in, so it is only a note.
 const notStreaming = "has a replica that receives no WAL"
 
 // troubledClients uses only what every status observes, so a healthy cluster is asked nothing more.
-func troubledClients(v view.View, hosts ...view.HostView) (all []troubledClient) {
+func troubledClients(v view.View, hosts ...view.HostView) (all []clientadvice.TroubledClient) {
 	if !v.Linear {
 		return nil
 	}
-	inconsistent := append(instancesWith(v, census.NotListening, census.NoKey), patronisWithWrongEndpoints(v)...)
+	inconsistent := append(clientadvice.InstancesWith(v, census.NotListening, census.NoKey), clientadvice.PatronisWithWrongEndpoints(v)...)
 	for _, h := range hosts {
-		for _, c := range startedClients(h) {
+		for _, c := range clientadvice.StartedClients(h) {
 			t, mayUseCluster := checkClient(v, h, c)
 			hasFailedProbe := slices.ContainsFunc(v.ClientProbes(), func(p view.ClientProbe) bool {
 				return p.Host == h.Name && p.File == c.Path && (p.Outcome == probe.Rejected || p.Outcome == probe.Unreachable)
 			})
-			isIdle := t.isDisabled && !t.Runs() && !t.HasExited()
+			isIdle := t.IsDisabled && !t.Runs() && !t.HasExited()
 			isBlockedForRepair := view.FenceOf(h, c.Unit).Stopped && !t.Runs()
-			seemsToFail := mayUseCluster && !isIdle && !isBlockedForRepair && (t.trouble != "" || hasFailedProbe)
-			t.isInconsistent = slices.ContainsFunc(inconsistent, func(r census.Instance) bool {
+			seemsToFail := mayUseCluster && !isIdle && !isBlockedForRepair && (t.Trouble != "" || hasFailedProbe)
+			t.IsInconsistent = slices.ContainsFunc(inconsistent, func(r census.Instance) bool {
 				return r.Host == h.Name && r.Config.Client == c
 			})
-			if seemsToFail || t.isInconsistent {
+			if seemsToFail || t.IsInconsistent {
 				all = append(all, t)
 			}
 		}
@@ -63,56 +49,39 @@ func troubledClients(v view.View, hosts ...view.HostView) (all []troubledClient)
 	return all
 }
 
-// startedClients returns the clients that have a unit or a process, even if their file is missing.
-func startedClients(h view.HostView) (all []clients.Client) {
-	for _, c := range h.FoundClients {
-		if c.Kind != clients.Other && (c.Unit != "" || c.PID != 0) && h.Reachable() {
-			all = append(all, c)
-		}
-	}
-	for _, c := range []clients.Client{clients.Usual(clients.Patroni), clients.Usual(clients.VIPManager)} {
-		isFound := slices.ContainsFunc(all, func(o clients.Client) bool { return o.Unit == c.Unit })
-		hasFailed := h.Facts.Units[c.Unit].Active == "failed" && !c.IsOnlyInstalled(h.Facts)
-		if !isFound && h.Reachable() && hasFailed {
-			all = append(all, c)
-		}
-	}
-	return all
-}
-
-func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClient, mayUseCluster bool) {
+func checkClient(v view.View, h view.HostView, c clients.Client) (t clientadvice.TroubledClient, mayUseCluster bool) {
 	q := host.Service{Name: cmp.Or(c.Unit, c.Path), Unit: c.Unit, PID: c.MainPID(h.Facts), Logs: c.LogFiles(h.Facts)}
-	t = troubledClient{client: c, proof: servicelog.Error, isDisabled: h.Facts.Units[c.Unit].Enabled == "disabled"}
+	t = clientadvice.TroubledClient{Client: c, Proof: servicelog.Error, IsDisabled: h.Facts.Units[c.Unit].Enabled == "disabled"}
 	if c.Kind == clients.Patroni {
 		i := c.Patroni(h.Facts)
-		q.Dirs, t.prefix, mayUseCluster = []string{i.DataDir}, i.Prefix, plan.InstanceMayUseCluster(v, h, i)
-		t.trouble, t.proof = patroniTrouble(v, h, i)
+		q.Dirs, t.Prefix, mayUseCluster = []string{i.DataDir}, i.Prefix, plan.InstanceMayUseCluster(v, h, i)
+		t.Trouble, t.Proof = patroniTrouble(v, h, i)
 	} else {
 		pg, _ := v.Wanted.PostgresOn(h.Name)
-		access, isAssumed := observe.ClientAccess(v, h, c)
+		access, isAssumed := facts.ClientAccess(v, h, c)
 		mayUseCluster = isAssumed || len(access.Endpoints) == 0 || census.NamesCluster(v, h.Name, access.Endpoints) ||
 			h.IsBehindProxy(c.Path)
-		t.wrongSetting = census.TriggerDifference(v, h, c)
-		if t.wrongSetting != "" || (c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil) {
-			t.trouble = "may not keep the VIP on the leader"
+		t.WrongSetting = census.TriggerDifference(v, h, c)
+		if t.WrongSetting != "" || (c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil) {
+			t.Trouble = "may not keep the VIP on the leader"
 		}
-		if t.trouble == "" && c == plan.VIPManagerClient(h) && wasEditedByHand(v, h) {
-			t.trouble = "runs with its earlier settings" // that counts only if it logs errors
+		if t.Trouble == "" && c == plan.VIPManagerClient(h) && wasEditedByHand(v, h) {
+			t.Trouble = "runs with its earlier settings" // that counts only if it logs errors
 		}
 	}
 	t.Service = service.On(h.Name, h.Facts, c.Kind.Title(), q)
 	t.Configuration = c.ConfigurationText(h.Facts)
-	t.QuotesReplication = t.trouble == notStreaming
+	t.QuotesReplication = t.Trouble == notStreaming
 	switch {
 	case t.IsSuspended():
-		t.trouble = "is suspended"
+		t.Trouble = "is suspended"
 	case t.HasExited():
-		t.trouble = "has failed"
-	case t.trouble != "" && t.ExitsRepeatedly():
-		t.trouble = "exits after each start"
+		t.Trouble = "has failed"
+	case t.Trouble != "" && t.ExitsRepeatedly():
+		t.Trouble = "exits after each start"
 	}
-	if t.trouble != "" && c.Kind != clients.Patroni {
-		t.wrongSetting = cmp.Or(invalidVIPFile(h, c), t.wrongSetting)
+	if t.Trouble != "" && c.Kind != clients.Patroni {
+		t.WrongSetting = cmp.Or(invalidVIPFile(h, c), t.WrongSetting)
 	}
 	return t, mayUseCluster
 }
@@ -147,12 +116,12 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 		return "reports the state " + m.State, servicelog.Error
 	case !state.IsConfirmed && !m.Paused:
 		return "reports the state " + m.State, servicelog.Fatal
-	case m.Unlocked && m.Paused && reportedLoss(h, m, accessNotChecked) == "":
+	case m.Unlocked && m.Paused && clientadvice.ReportedLoss(h, m, clientadvice.AccessNotChecked) == "":
 		return "sees no leader key", servicelog.Fatal // the pause explains that, whatever it logged while etcd was down
 	case m.Unlocked:
 		return "sees no leader key", servicelog.Error
-	case reportedLoss(h, m, accessNotChecked) != "":
-		return reportedLoss(h, m, accessNotChecked), servicelog.Error
+	case clientadvice.ReportedLoss(h, m, clientadvice.AccessNotChecked) != "":
+		return clientadvice.ReportedLoss(h, m, clientadvice.AccessNotChecked), servicelog.Error
 	case state.IsConfirmed && state.Activity == activity.Replica && m.ReportsReplication() && m.Replication == "":
 		return notStreaming, servicelog.Fatal
 	}
@@ -160,9 +129,9 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 }
 
 // troubledClientsOf returns a finding's client, or all those on its host if it names none.
-func troubledClientsOf(v view.View, f advice.Finding) []troubledClient {
-	return slices.DeleteFunc(troubledClients(v, v.HostOrZero(f.Host)), func(c troubledClient) bool {
-		return f.Client.File != "" && f.Client.File != c.client.Path
+func troubledClientsOf(v view.View, f advice.Finding) []clientadvice.TroubledClient {
+	return slices.DeleteFunc(troubledClients(v, v.HostOrZero(f.Host)), func(c clientadvice.TroubledClient) bool {
+		return f.Client.File != "" && f.Client.File != c.Client.Path
 	})
 }
 
@@ -172,22 +141,17 @@ func causeOnClientsHost(v view.View, f advice.Finding) string {
 		if cause := c.Cause().Cause; cause != "" {
 			return cause
 		}
-		if c.logsErrors() {
+		if c.LogsErrors() {
 			return "The likely cause is the error that " + c.Program + " has logged."
 		}
 	}
 	return ""
 }
 
-func (c troubledClient) logsErrors() bool {
-	quotes := c.Quotes()
-	return len(quotes) > 0 && quotes[0].Level >= c.proof
-}
-
 func clientEvidence(v view.View, f advice.Finding) (seen []advice.Note) {
 	for _, c := range troubledClientsOf(v, f) {
 		seen = append(seen, c.Evidence()...)
-		if c.isInconsistent && len(c.Quotes()) == 0 {
+		if c.IsInconsistent && len(c.Quotes()) == 0 {
 			seen = append(seen, c.LastLines()...)
 		}
 	}
@@ -219,59 +183,26 @@ func failingClientRule() Rule {
 func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Finding) {
 	for _, c := range troubledClients(v, v.Hosts...) {
 		evidence := c.Evidence()
-		if c.wrongSetting != "" {
-			evidence = append(evidence, advice.SeenOn(c.Host, c.wrongSetting)...)
+		if c.WrongSetting != "" {
+			evidence = append(evidence, advice.SeenOn(c.Host, c.WrongSetting)...)
 		}
-		isProven := c.Cause().Cause != "" || c.HasExited() || c.ExitsRepeatedly() || c.logsErrors() || c.wrongSetting != ""
+		isProven := c.Cause().Cause != "" || c.HasExited() || c.ExitsRepeatedly() || c.LogsErrors() || c.WrongSetting != ""
 		isShown := func(d Diagnosed) bool {
 			return d.Severity != advice.SeverityInfo && slices.ContainsFunc(d.Evidence, evidence[0].SaysTheSame)
 		}
-		if c.trouble == "" || !isProven || len(evidence) == 0 || slices.ContainsFunc(known, isShown) {
+		if c.Trouble == "" || !isProven || len(evidence) == 0 || slices.ContainsFunc(known, isShown) {
 			continue
 		}
-		f := clientsOf(v).failureFinding(c)
+		f := clientadvice.ClientsOf(v).FailureFinding(c)
 		f.Evidence = evidence
-		if c.HasExited() && c.isDisabled {
+		if c.HasExited() && c.IsDisabled {
 			f.Severity = advice.SeverityInfo
 		}
-		if c.trouble == notStreaming { // the text of a note has only its message
+		if c.Trouble == notStreaming { // the text of a note has only its message
 			f.Severity = advice.SeverityInfo
 			f.Message += "; " + evidence[0].Details
 		}
 		all = append(all, withoutCommandsIfNote(f))
 	}
-	return append(all, unloadedTLSFiles(v, all)...)
-}
-
-func (s siteClients) failureFinding(t troubledClient) advice.Finding {
-	c := s.withFile(t.Host, t.client.Path)
-	f := advice.Finding{Host: t.Host, Client: c.subject(), Message: t.String() + " " + t.trouble}
-	access := accessByFile(s.view)[clientFile{t.Host, c.Path}]
-	hasOtherCause := access == accessFails || t.wrongSetting != "" || t.Cause().Cause != ""
-	isRunningVIPManager := c.Kind == clients.VIPManager && t.Runs()
-	waitsForEtcd := t.Runs() && c.row.Answer.IsAbsent() && access == accessWorks
-	if (isRunningVIPManager || waitsForEtcd) && !hasOtherCause && s.explainByUnloadedFile(&f, c) {
-		return f
-	}
-	switch {
-	case t.wrongSetting != "":
-		f.Cause = advice.KnownCause("The likely cause is the fault in its file.")
-		f.Instruct("Correct that file.")
-	case t.logsErrors():
-		f.Instruct(t.RemoveCause())
-	case t.HasExited() && t.HasLogs() && len(t.Quotes()) == 0:
-		f.Instruct("Check its settings, such as the names of files and network interfaces.")
-	}
-	explainBy(&f, t.Cause())
-	switch {
-	case t.HasExited() && !t.HasLogs() && t.Cause().Cause == "": // only root may be able to read them
-		f.Recommend(advice.StatusAsRoot())
-		s.restartOf(c).offer(&f, "you have removed the cause of its exit")
-	case t.IsSuspended():
-	case t.HasExited(), c.Kind != clients.Patroni:
-		s.restartOf(c).follow(&f)
-	default:
-		s.restartOf(c).offer(&f, "Patroni does not recover by itself after that")
-	}
-	return f
+	return append(all, clientadvice.UnloadedTLSFiles(v, all)...)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -67,13 +68,13 @@ func findingsOfNotes(notes func(view.View) []advice.Note, manual string) func(vi
 // leaves it alone if it lists no member, because it may then be meant for another cluster.
 func listsWithoutMember(v view.View) []advice.Finding {
 	var all []advice.Finding
-	site := sync.OnceValue(func() siteClients { return clientsOf(v) })
+	site := sync.OnceValue(func() clientadvice.SiteClients { return clientadvice.ClientsOf(v) })
 	for _, f := range step.ListsWithoutMember(v) {
-		c := site().withFile(f.Host, f.Client.File)
-		if c.results.isLockedOut(v) || hasWrongEndpoints(v, f.Host, f.Client.File) {
+		c := site().WithFile(f.Host, f.Client.File)
+		if c.Results.IsLockedOut(v) || hasWrongEndpoints(v, f.Host, f.Client.File) {
 			continue // that is an outage, which another rule reports
 		}
-		if c.worksThroughUncheckedProxy() {
+		if c.WorksThroughUncheckedProxy() {
 			f.Severity = advice.SeverityInfo
 			f.Instruct("Patroni has its key in this etcd, so its proxy works.")
 		}
@@ -103,9 +104,9 @@ func vipsMisplaced(v view.View) []advice.Finding {
 	all := findingsOfNotes(step.VIPManagerProblems, "Check the state and the log of vip-manager's unit on that host.")(v)
 	for i, f := range all {
 		h := v.HostOrZero(f.Parts[0].Host)
-		if c := (siteClient{Client: plan.VIPManagerClient(h), host: h}); c.Unit != "" {
-			all[i].Advise(advice.Do(c.systemctl("restart")).Afterwards())
-			all[i].CausedBy = []advice.Program{{Host: h.Name, Client: c.subject().Name}}
+		if c := (clientadvice.SiteClient{Client: plan.VIPManagerClient(h), Host: h}); c.Unit != "" {
+			all[i].Advise(advice.Do(c.Systemctl("restart")).Afterwards())
+			all[i].CausedBy = []advice.Program{{Host: h.Name, Client: c.Subject().Name}}
 		}
 	}
 	misplaced := slices.DeleteFunc(step.MisplacedVIPs(v), isDuplicateVIP)
@@ -262,4 +263,10 @@ func hostsUnreachable(v view.View) (all []advice.Finding) {
 		}
 	}
 	return all
+}
+
+func hasWrongEndpoints(v view.View, name, file string) bool {
+	return slices.ContainsFunc(clientadvice.PatronisWithWrongEndpoints(v), func(r census.Instance) bool {
+		return r.Host == name && r.Config.Path == file
+	})
 }

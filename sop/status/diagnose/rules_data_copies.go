@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -123,12 +123,12 @@ func notOnDisk(v view.View) (all []advice.Finding) {
 		if v.RestartCheckOf(s.Host).WALDamage != "" {
 			f.Advise(advice.Say("Do not restart it. Check the disk of that host."), f.Remedy().Afterwards())
 		}
-		switch dir := engine.UnusedWALDir(v, s); {
+		switch dir := rules.UnusedWALDir(v, s); {
 		case dir != "":
 			f.Instruct(fmt.Sprintf("Do not restart it. Its WAL is in %s: correct data-dir and wal-dir in %s.", dir, cmp.Or(view.InstallationOn(v, s.Host).Next.Sources["data-dir"], "its configuration")))
 		case health.HasSplitBrain(v) || slices.ContainsFunc(v.MemberStates(), isDownWithData):
 			f.Add("Repair the other members first.")
-		case v.Linear && engine.PlanEffects{}.ClusterRemains(v, s.Host):
+		case v.Linear && rules.PlanEffects{}.ClusterRemains(v, s.Host):
 			stop := append([]advice.Command{advice.StopMember(s.Host)}, remedy.ClearHost(v, s)...)
 			f.Recommend(append(stop, remedy.AddMember(v, s.Host))...)
 		case v.Linear:
@@ -150,7 +150,7 @@ func adviseRestoreOfServedData(f *advice.Finding, v view.View) {
 		source, _ = view.CopyOn(v, f.Host)
 	}
 	loses := "writes between the snapshot and the restore, so first stop the clients other than Patroni"
-	if more := engine.UnconfirmedLoss(v); more != "" {
+	if more := rules.UnconfirmedLoss(v); more != "" {
 		loses += "; also " + more
 	}
 	f.Recommend(remedy.RestoreFrom(v, source, "data-not-on-disk")...)

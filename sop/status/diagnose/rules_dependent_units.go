@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -114,7 +115,7 @@ func blockedPatroni(v view.View, h view.HostView, i clients.PatroniInstance, req
 func stoppedClients(v view.View) (all []advice.Finding) {
 	for _, pg := range v.Wanted.Postgres {
 		h := v.HostOrZero(pg.Host)
-		for _, c := range startedClients(h) {
+		for _, c := range clientadvice.StartedClients(h) {
 			unit := h.Facts.Units[c.Unit]
 			isManaged := c == h.ManagedClient(c.Kind)
 			isStopped := unit.Enabled == "enabled" && unit.Active == "inactive"

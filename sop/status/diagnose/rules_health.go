@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -101,7 +102,7 @@ func memberSlow(v view.View, s view.MemberState) *advice.Finding {
 		f.Cause = advice.KnownCause("The member waits for its disk.")
 		f.Message += fmt.Sprintf(", and %s took more than a second since it started", textfmt.Pluralize(h.Stalls, "WAL fsync"))
 	}
-	explainBy(f, health.MemberService(v, s).Cause())
+	clientadvice.ExplainBy(f, health.MemberService(v, s).Cause())
 	if health.StallsAlone(v, s) {
 		f.Advise(f.Remedy().OnlyIf("the host is fine, so that a restart of the member may help"))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health/service"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -259,7 +260,7 @@ func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 	case missing != "":
 		f.Cause = advice.KnownCause(missing)
 	case shown.Cause != "" && (s.Crash.Line == "" || !shown.IsLogged):
-		explainBy(f, shown)
+		clientadvice.ExplainBy(f, shown)
 	case isOfSystemd:
 		f.Cause = advice.KnownCause(service.CauseUnitNotApplied)
 	case s.Crash.Line == "" && s.Data == view.DataUnknown:
@@ -291,7 +292,7 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, v.UnitName(s.Host), state),
 		Advice: advice.Steps{advice.Do(adviseStart(s)...).Afterwards()}}
 	if shown := health.MemberService(v, s).Cause(); shown.Manual != "" && s.FormerCrash.Line == "" {
-		explainBy(f, shown)
+		clientadvice.ExplainBy(f, shown)
 	}
 	if s.ChangedFile != "" {
 		f.Message += "; " + s.ChangedFile + " has changed since etcd last exited"
@@ -333,7 +334,7 @@ func unresponsive(v view.View, s view.MemberState) *advice.Finding {
 	if health.WaitsForBlockedPeers(v, s) {
 		explainPeerConnections(f, health.BlockedPeers(v, s.Host))
 	}
-	explainBy(f, health.MemberService(v, s).Cause())
+	clientadvice.ExplainBy(f, health.MemberService(v, s).Cause())
 	return f
 }
 

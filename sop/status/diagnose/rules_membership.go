@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/system/hostlocal"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -184,7 +184,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 			f.Recommend()
 		case s.Data == view.DataRemoved:
 			f.Message += ": " + health.DataProblem(v, s)
-			f.Advise(f.Remedy().Losing(engine.UnconfirmedLoss(v)))
+			f.Advise(f.Remedy().Losing(rules.UnconfirmedLoss(v)))
 			f.Cause = advice.KnownCause("The member list no longer has the member whose data is on the host.")
 		case s.Data == view.DataForeign:
 			f.Message += ": " + health.DataProblem(v, s)

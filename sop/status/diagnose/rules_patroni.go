@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -24,13 +25,13 @@ import (
 
 // patroniStartFailures finds the instances that have not got through their start, or that would not.
 func patroniStartFailures(v view.View) (all []advice.Finding) {
-	site, access := clientsOf(v), accessByFile(v)
-	for _, r := range instancesWith(v, census.NoConflict, census.NotListening) {
+	site, access := clientadvice.ClientsOf(v), clientadvice.AccessByFile(v)
+	for _, r := range clientadvice.InstancesWith(v, census.NoConflict, census.NotListening) {
 		needsNewerPatroni := r.Store.IsPresent() && hasUnusedLogin(v, r)
-		switch probed := access[clientFile{r.Host, r.Config.Path}]; {
-		case probed == accessFails: // another rule reports that
+		switch probed := access[clientadvice.ClientFile{Host: r.Host, Path: r.Config.Path}]; {
+		case probed == clientadvice.AccessFails: // another rule reports that
 		case r.Conflict() == census.NotListening:
-			all = append(all, site.stuckAtStart(r, probed, needsNewerPatroni))
+			all = append(all, site.StuckAtStart(r, probed, needsNewerPatroni))
 		case needsNewerPatroni && r.Status.Version != "" && !r.Status.LogsIn():
 			all = append(all, advice.Finding{
 				Host: r.Host,
@@ -38,40 +39,11 @@ func patroniStartFailures(v view.View) (all []advice.Finding) {
 					r.Status.Version, r.Host),
 				Cause: advice.KnownCause("With etcd 3.6 and later, that needs Patroni " + dcs.FirstToLogIn + "."),
 				Advice: advice.Steps{advice.Say("Upgrade Patroni, or remove the user from " + r.Config.Path + "."),
-					advice.Do(editFile(r.Host, r.Config.Path)).OnlyIf("you remove the user")},
+					advice.Do(clientadvice.EditFile(r.Host, r.Config.Path)).OnlyIf("you remove the user")},
 			})
 		}
 	}
 	return all
-}
-
-func (s siteClients) stuckAtStart(r census.Instance, access etcdAccess, needsNewerPatroni bool) advice.Finding {
-	c := s.withFile(r.Host, r.Config.Path)
-	f := advice.Finding{
-		Host:     r.Host,
-		Client:   c.subject(),
-		Message:  "Patroni on " + r.Host + " runs, but has not finished starting",
-		Evidence: advice.SeenOn(r.Host, r.String()),
-		Advice:   advice.Steps{advice.Say("If etcd has just come back, wait. Otherwise check the settings for etcd in " + r.Config.Path + ".")},
-	}
-	switch {
-	case !r.File.WasRead():
-		f.Recommend(advice.StatusAsRoot())
-		return f
-	case r.Key.IsPresent():
-		f.Message = "Patroni on " + r.Host + " runs, but " + r.Answer.Text
-		f.Cause = advice.UnknownCause()
-		f.Instruct("Check restapi.listen in " + r.Config.Path + ".")
-	case needsNewerPatroni:
-		f.Cause = advice.UnknownCauseWith("it has a login while authentication is off, " +
-			"and with etcd 3.6 and later that needs Patroni " + dcs.FirstToLogIn)
-		f.Instruct("If Patroni is older, upgrade it, or remove the user from " + r.Config.Path + ".")
-	case access == accessWorks && s.explainByUnloadedFile(&f, c):
-		f.Evidence = nil
-		return f
-	}
-	s.restartOf(c).offer(&f, "you have corrected that")
-	return f
 }
 
 // hasUnusedLogin reports whether a Patroni gets the answer "authentication is not enabled", in the form
@@ -94,7 +66,7 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 	for _, p := range step.PatroniClusters(v) {
 		isLeaderless, isPaused := len(p.Reports) > 0 && p.Leader == "", false
 		for name, m := range p.Reports {
-			isLeaderless = isLeaderless && m.Unlocked && reportedLoss(v.HostOrZero(name), m, accessNotChecked) == ""
+			isLeaderless = isLeaderless && m.Unlocked && clientadvice.ReportedLoss(v.HostOrZero(name), m, clientadvice.AccessNotChecked) == ""
 			isPaused = isPaused || m.Paused
 		}
 		if !isLeaderless || isLeftPaused(v, p.Name) {
@@ -119,13 +91,13 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 			isDecided = adviseStartOfPrimary(v, &f, p.Name)
 		}
 		// If all instances are stopped under a pause, nothing here shows which one to start.
-		pg := clientsOf(v).postgresCluster(p)
-		if pg.isFenced() {
+		pg := clientadvice.ClientsOf(v).PostgresCluster(p)
+		if pg.IsFenced() {
 			f.Cause = advice.KnownCause("Each running replica is fenced, so Patroni promotes none.")
 		}
-		hasChoices := !isPaused || len(pg.primaries)+len(pg.replicas) > 0
+		hasChoices := !isPaused || len(pg.Primaries)+len(pg.Replicas) > 0
 		if hasChoices && !isDecided {
-			f.Advise(append(pg.repairChoices(), pg.failoverChoices()...))
+			f.Advise(append(pg.RepairChoices(), pg.FailoverChoices()...))
 		}
 		if !isPaused {
 			adviseByRule(v, &f, p.Name)
@@ -183,18 +155,18 @@ func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.F
 	for _, problem := range step.PostgresProblems(v) {
 		p := health.PostgresState(v, problem.Cluster)
 		list := show.PatroniOn(v, p.Hosts...).Ctl("list")
-		pg := clientsOf(v).postgresCluster(p)
+		pg := clientadvice.ClientsOf(v).PostgresCluster(p)
 		f := advice.Finding{
 			PostgresClusters: []string{p.Name},
 			Message:          problem.Text,
 			Advice: advice.Steps{
 				advice.Say("See the logs of Patroni and vip-manager, and: %s", list),
-				pg.repairChoices(),
+				pg.RepairChoices(),
 			},
 		}
-		if len(pg.primaries) == 0 {
-			for _, c := range pg.down {
-				f.CausedBy = append(f.CausedBy, advice.Program{Host: c.host.Name, Client: c.subject().Name})
+		if len(pg.Primaries) == 0 {
+			for _, c := range pg.Down {
+				f.CausedBy = append(f.CausedBy, advice.Program{Host: c.Host.Name, Client: c.Subject().Name})
 			}
 		}
 		if len(problem.Remedy) > 0 {

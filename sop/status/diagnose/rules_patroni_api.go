@@ -8,8 +8,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/plan/show"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -31,7 +31,7 @@ func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
 		}
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(onV2)) {
-		if len(onV3[prefix]) == 0 || nobodyLeadsOnV2(v, prefix) {
+		if len(onV3[prefix]) == 0 || clientadvice.NobodyLeadsOnV2(v, prefix) {
 			continue
 		}
 		pg, _ := v.Wanted.PostgresOn(onV2[prefix][0])
@@ -46,27 +46,4 @@ func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
 		})
 	}
 	return all
-}
-
-// nobodyLeadsOnV2 reports whether each member has answered each instance of a scope with the section etcd that it
-// does not serve the v2 API.
-func nobodyLeadsOnV2(v view.View, prefix string) bool {
-	isRefused := map[clientFile]bool{}
-	for _, r := range probesByClient(v) {
-		isRefused[fileOf(r[0])] = !slices.ContainsFunc(r, func(p view.ClientProbe) bool {
-			return p.Outcome != probe.Rejected || p.Stage != probe.StageAPI
-		})
-	}
-	return !slices.ContainsFunc(census.Instances(v), func(r census.Instance) bool {
-		return r.Config.Prefix == prefix && r.Config.Store == "etcd" && !isRefused[clientFile{r.Host, r.Config.Path}]
-	})
-}
-
-// leaveV2Hint is the same for all instances of a scope. It is empty if clustersWithBothAPIs gives that advice.
-func leaveV2Hint(v view.View, prefix string) advice.Text {
-	isOnV3 := func(r census.Instance) bool { return r.Config.Prefix == prefix && r.Config.Store == "etcd3" }
-	if slices.ContainsFunc(census.Instances(v), isOnV3) {
-		return advice.Text{}
-	}
-	return advice.Say("To leave it, ").Join(show.PatroniOfScope(v, prefix).MoveToV3()).Add(".")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -83,13 +84,13 @@ func rejectedCtlSections(v view.View) (all []advice.Finding) {
 
 // adviseRESTEdit edits the file that has the settings of the API. A reload applies them, and leaves PostgreSQL running.
 func adviseRESTEdit(v view.View, f *advice.Finding, r census.Instance) {
-	c := clientsOf(v).withFile(r.Host, r.Config.Path)
-	if file := r.Config.RESTVariablesFile(c.host.Facts); file != "" {
+	c := clientadvice.ClientsOf(v).WithFile(r.Host, r.Config.Path)
+	if file := r.Config.RESTVariablesFile(c.Host.Facts); file != "" {
 		f.Add("Variables override Patroni's file. Patroni reads them at its next start; pause it before a restart.")
-		f.Advise(advice.Do(editFile(r.Host, file)).Afterwards())
+		f.Advise(advice.Do(clientadvice.EditFile(r.Host, file)).Afterwards())
 		return
 	}
-	f.Advise(advice.Do(editFile(r.Host, r.Config.Path), c.reload()).Afterwards())
+	f.Advise(advice.Do(clientadvice.EditFile(r.Host, r.Config.Path), c.Reload()).Afterwards())
 }
 
 // lacksCtlCertificate is false for a Patroni before 3.1, which presents the API's own certificate instead.

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/procedure/rotation"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -90,7 +91,7 @@ func silentVoters(v view.View, o health.Outage) advice.Finding {
 	shown := health.MemberService(v, o.Down[0]).Cause()
 	differs := func(s view.MemberState) bool { return health.MemberService(v, s).Cause().Cause != shown.Cause }
 	if !slices.ContainsFunc(o.Down, differs) {
-		explainBy(&f, shown)
+		clientadvice.ExplainBy(&f, shown)
 		for _, s := range o.Down[1:] { // each host has a command of its own
 			f.AddText(health.MemberService(v, s).Cause().Hint)
 		}

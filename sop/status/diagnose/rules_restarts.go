@@ -3,6 +3,7 @@ package diagnose
 import (
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -19,7 +20,7 @@ func membersKilledRepeatedly(v view.View) (all []advice.Finding) {
 			continue
 		}
 		f := advice.Finding{Host: s.Host, Message: "systemd keeps restarting etcd on " + s.Host, Evidence: etcd.Evidence()}
-		explainBy(&f, etcd.Cause())
+		clientadvice.ExplainBy(&f, etcd.Cause())
 		if !etcd.RanOutOfMemory() { // a person may have sent those signals; a note has only its message
 			f.Severity = advice.SeverityInfo
 			f.Message += ": " + etcd.Cause().Seen

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -45,7 +46,7 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 	}
 	f.Message = fmt.Sprintf("the key %sinitialize has the system ID %s, but ", scope.Prefix, scope.Initialize)
 	var affected []view.ScopeInstance
-	switch isGone := isDatabaseGone(scope); {
+	switch isGone := clientadvice.IsDatabaseGone(scope); {
 	case len(other) > 0:
 		affected = other
 		f.Message += describeInstances(other)
@@ -78,27 +79,21 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		f.Advise(rebuildAsReplica(affected[0]))
 	case scope.Leader != "":
 		f.Add("Do not remove the keys while " + scope.Leader + " holds the leader key.")
-		f.Advise(advice.Do(editFile(f.Host, affected[0].Config.Path)).OnlyIf("one of those settings is wrong"))
+		f.Advise(advice.Do(clientadvice.EditFile(f.Host, affected[0].Config.Path)).OnlyIf("one of those settings is wrong"))
 	case len(scope.Unread) > 0:
 		f.Add("Do not remove the keys: the data of " + strings.Join(scope.Unread, ", ") + " could not be read.")
 		f.Recommend(advice.StatusAsRoot())
 	case len(scope.Elsewhere) > 0:
 		f.Add("Do not remove the keys: Patroni on " + scope.Elsewhere[0].Host + " names this scope, with other endpoints.")
-		f.Advise(advice.Do(editFile(f.Host, affected[0].Config.Path)).OnlyIf("one of those settings is wrong"))
+		f.Advise(advice.Do(clientadvice.EditFile(f.Host, affected[0].Config.Path)).OnlyIf("one of those settings is wrong"))
 	default:
 		if len(own) > 0 {
 			f.Add("The database of the keys still exists: " + describeInstances(own) + ". If you need it, keep the " +
 				"keys and let its Patroni lead.")
 		}
-		clientsOf(v).adviseRemoveKeys(&f, scope, affected)
+		clientadvice.ClientsOf(v).AdviseRemoveKeys(&f, scope, affected)
 	}
 	return f, true
-}
-
-// isDatabaseGone reports whether no instance on this etcd has, or may have, the database of a scope's keys.
-func isDatabaseGone(scope view.PatroniScope) bool {
-	hasDatabase := func(i view.ScopeInstance) bool { return i.SystemID == scope.Initialize }
-	return scope.Leader == "" && len(scope.Unread) == 0 && !slices.ContainsFunc(scope.Instances, hasDatabase)
 }
 
 // hostsNaming returns the hosts on which a Patroni's file or process names the scope of a prefix, whatever its

@@ -90,7 +90,7 @@ func whyStuck(v view.View, replica, primary recovery.Instance) string {
 		return ""
 	}
 	for _, c := range troubledClientsOf(v, advice.Finding{Host: replica.Host}) {
-		if c.client.Path == replica.Config.Path && c.FailsToReadWALAt(uint64(replayed)) {
+		if c.Client.Path == replica.Config.Path && c.FailsToReadWALAt(uint64(replayed)) {
 			return fmt.Sprintf("it has received WAL up to %s, and logs an invalid record at %s again and again",
 				received, replayed)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/engine"
+	"github.com/etcdrill/etcdrill/sop/engine/runnotes"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -109,7 +109,7 @@ func slowDisks(v view.View) []advice.Note {
 			measured.Looks[i].Fsync = 0
 		}
 	}
-	all := engine.SlowDiskWarnings(measured)
+	all := runnotes.SlowDiskWarnings(measured)
 	for _, r := range census.ServingVoters(v) {
 		if h := r.Report.HealthIn(); h != nil && h.Commit > slowCommit {
 			all = append(all, advice.NoteOn(r.Host, "slow disk on %s: the 99th percentile of database commits is above %v",

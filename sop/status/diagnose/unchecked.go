@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/facts"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/observe"
+	"github.com/etcdrill/etcdrill/sop/status/diagnose/clientadvice"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -24,7 +25,7 @@ func UncheckedIn(v view.View) Unchecked {
 	hiddenClients, otherClients := uncheckedClients(v)
 	hiddenAPIs, otherAPIs := uncheckedRESTAPIs(v)
 	return Unchecked{
-		NeedRoot: slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v), hiddenClients, hiddenAPIs),
+		NeedRoot: slices.Concat(facts.MissingWithoutRoot(v), hiddenData(v), hiddenClients, hiddenAPIs),
 		Others: slices.Concat(otherClients, otherAPIs, unfollowedSettings(v),
 			uncheckedScopes(v), uncheckedPostgres(v), uncheckedData(v), uncheckedHealth(v), uncheckedLostHosts(v)),
 		HiddenClients: len(hiddenClients) > 0,
@@ -55,7 +56,7 @@ func uncheckedData(v view.View) (all []advice.Note) {
 			all = append(all, advice.Note{Host: h.Name, Details: unchecked})
 		}
 	}
-	return slices.Concat(all, v.Survey.Unchecked, observe.UncheckedRestarts(v))
+	return slices.Concat(all, v.Survey.Unchecked, facts.UncheckedRestarts(v))
 }
 
 // hiddenData says for which running voters only root can see the data.
@@ -115,8 +116,8 @@ func uncheckedHealth(v view.View) (all []advice.Note) {
 
 // uncheckedClients says which clients could not be probed, apart from those that root could probe.
 func uncheckedClients(v view.View) (needRoot, others []advice.Note) {
-	for _, r := range probesByClient(v) {
-		unchecked := r.unchecked(v)
+	for _, r := range clientadvice.ProbesByClient(v) {
+		unchecked := r.Unchecked(v)
 		if len(unchecked) == 0 || r[0].Idle {
 			continue
 		}

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -19,7 +19,7 @@ type checker struct {
 
 // procedure checks the safeguards of a plan, and those of its first change.
 func (c checker) procedure(p plan.Procedure) *plan.Refusal {
-	planned, err := engine.InitialPlan(p, c.view)
+	planned, err := rules.InitialPlan(p, c.view)
 	if r, refused := errors.AsType[*plan.Refusal](err); refused && !slices.Contains(c.assumed, r.Safeguard) {
 		return r
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/command"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/target"
 	"github.com/etcdrill/etcdrill/sop/target/builder"
 	"github.com/etcdrill/etcdrill/sop/view"
@@ -48,7 +48,7 @@ func IsPlannable(call advice.Command) bool {
 // HostsStartedBy returns the hosts on which the plan of a call starts or restarts etcd.
 func HostsStartedBy(v view.View, call advice.Command) (hosts []string) {
 	p, _ := ProcedureOf(call, v)
-	pl, err := engine.InitialPlan(p, v)
+	pl, err := rules.InitialPlan(p, v)
 	if err != nil {
 		return nil
 	}

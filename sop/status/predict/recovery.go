@@ -3,12 +3,12 @@ package predict
 import (
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/procedure/membership"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -20,7 +20,7 @@ func (c checker) recovery(p plan.Procedure) *plan.Refusal {
 	var canBePlanned bool
 	switch typed := p.(type) {
 	case membership.ForgetHost:
-		needs = []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), engine.NoSecondCluster()}
+		needs = []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), rules.NoSecondCluster()}
 	case backup.Snapshot:
 		if canBePlanned = !readsWAL(v, typed); !canBePlanned {
 			needs = []plan.Safeguard{guard.NotManagedByKubeadm()}
@@ -44,7 +44,7 @@ func (c checker) recovery(p plan.Procedure) *plan.Refusal {
 func rebuildSafeguards(v view.View) []plan.Safeguard {
 	return []plan.Safeguard{
 		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree(), guard.NotElsewhere(),
-		engine.NoSecondCluster(), backup.AllStoppable(), hostsConnected(guard.ReachableHostNames(v)...),
+		rules.NoSecondCluster(), backup.AllStoppable(), hostsConnected(guard.ReachableHostNames(v)...),
 	}
 }
 

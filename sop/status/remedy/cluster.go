@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
-	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/procedure/backup"
+	"github.com/etcdrill/etcdrill/sop/rules"
 	"github.com/etcdrill/etcdrill/sop/status/predict"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -235,7 +235,7 @@ func (r remains) missingFromSurvivors() string {
 	if len(r.lost) > 0 {
 		losses = append(losses, "writes that reached only "+strings.Join(r.lost, " and "))
 	}
-	if more := engine.UnconfirmedLoss(r.view); more != "" {
+	if more := rules.UnconfirmedLoss(r.view); more != "" {
 		losses = append(losses, more)
 	}
 	return cmp.Or(strings.Join(losses, "; also "), "nothing that the remaining members have")

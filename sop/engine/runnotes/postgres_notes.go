@@ -1,0 +1,36 @@
+package runnotes
+
+import (
+	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/plan"
+	"github.com/etcdrill/etcdrill/sop/view"
+)
+
+func AwaitedClusters(pl plan.Plan) (names []string) {
+	for _, s := range pl.Steps() {
+		if s.ID == plan.StepWaitPrimary {
+			names = textfmt.AppendNew(names, s.PostgresCluster)
+		}
+	}
+	return names
+}
+
+func LeaderlessClusters(v view.View) (names []string) {
+	for _, p := range step.PatroniClusters(v) {
+		if len(p.Primaries()) == 0 {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+func ResumedPrefixes(pl plan.Plan, v view.View) map[string]bool {
+	prefixes := map[string]bool{}
+	for _, e := range plan.EffectsIn[plan.WritesKeys](pl.Steps(), v) {
+		if e.ResumesPatroni {
+			prefixes[e.Prefix] = true
+		}
+	}
+	return prefixes
+}

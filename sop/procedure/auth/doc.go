@@ -1,0 +1,2 @@
+// Package auth has the procedures enableAuth and clientEnv.
+package auth

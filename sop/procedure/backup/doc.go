@@ -1,0 +1,2 @@
+// Package backup has the procedures snapshot and restore.
+package backup

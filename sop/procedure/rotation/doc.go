@@ -1,0 +1,2 @@
+// Package rotation has the procedure rotateCerts, for the members' certificates and for their CA.
+package rotation

@@ -1,0 +1,2 @@
+// Package wayback finds the command that undoes a run, for its last lines.
+package wayback
