@@ -16,6 +16,7 @@ import (
 // of the first release their action kinds.
 func CheckerRecords(log []journal.Record) []check.Record {
 	all := make([]check.Record, len(log))
+	hasCopy := map[string]bool{} // by host
 	for i, r := range NumberedThrough(log) {
 		all[i] = check.Record{At: r.Time, Seq: r.Seq, Step: r.Step, Title: r.Title, Host: r.Host, State: check.RecordState(r.State), Act: r.Act, Detail: r.Detail}
 		if r.State == journal.Warned {
@@ -23,6 +24,12 @@ func CheckerRecords(log []journal.Record) []check.Record {
 		}
 		if r.Act != "" {
 			all[i].Effect = effectOf(r.ActKind)
+		}
+		switch {
+		case r.ActKind == plan.ActCopyData:
+			hasCopy[r.ActHost] = true
+		case r.ActKind == plan.ActSetAside && hasCopy[r.ActHost]: // the member has moved to that copy
+			all[i].Effect = check.Other
 		}
 		if r.ActHost != "" && !leavesHostAlone(r.ActKind) {
 			all[i].Host = r.ActHost
@@ -86,18 +93,29 @@ func ReadJournal(path string) ([]journal.Record, error) {
 }
 
 // NumberedThrough returns a journal in which no two steps have the same number. Each part of apply or of a runbook
-// numbers its steps from 1, as does a run that plans again.
+// numbers its steps from 1, as does a run that plans again. A part of a runbook has no record of its beginning, so it
+// begins where a number is used again.
 func NumberedThrough(log []journal.Record) []journal.Record {
 	all := slices.Clone(log)
 	var offset, highest int
-	for i, r := range all {
-		if r.Step == 0 && r.State == journal.Began {
+	last := map[int]journal.Record{} // of each step of the present part
+	for i, r := range log {
+		earlier, isUsed := last[r.Step]
+		hasEnded := earlier.State == journal.Done || earlier.State == journal.Skipped
+		isAnother := earlier.StepID != r.StepID || earlier.Of != r.Of
+		beginsRun := r.Step == 0 && r.State == journal.Began
+		if beginsRun || (isUsed && r.State != journal.Warned && (hasEnded || isAnother)) {
 			offset = highest
+			clear(last)
 		}
-		if r.Step > 0 {
-			all[i].Step += offset
-			highest = max(highest, all[i].Step)
+		if r.Step == 0 {
+			continue
 		}
+		if r.State != journal.Warned {
+			last[r.Step] = r
+		}
+		all[i].Step += offset
+		highest = max(highest, all[i].Step)
 	}
 	return all
 }

@@ -78,10 +78,11 @@ func TestThePartsOfARunShareNoStepNumber(t *testing.T) {
 	log := []journal.Record{
 		begins, begins, step(1, journal.Recorded), step(2, journal.Done), step(1, journal.Done),
 		begins, step(1, journal.Recorded), step(1, journal.Done), step(2, journal.Done),
+		step(1, journal.Skipped), step(2, journal.Recorded), step(2, journal.Done), // a runbook's own steps
 	}
 	var numbers []int
 	for _, r := range CheckerRecords(log) {
 		numbers = append(numbers, r.Step)
 	}
-	require.Equal(t, []int{0, 0, 1, 2, 1, 0, 3, 3, 4}, numbers)
+	require.Equal(t, []int{0, 0, 1, 2, 1, 0, 3, 3, 4, 5, 6, 6}, numbers)
 }

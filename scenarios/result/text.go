@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/result/wording"
 )
 
@@ -72,6 +73,12 @@ func (s *Summary) Text() string {
 // WritesText says what happened to the writes of the load.
 func WritesText(s *Summary) string {
 	text := fmt.Sprintf("%d acknowledged writes, %d lost", s.AckedWrites, s.LostWrites)
+	isUndecided := func(f Finding) bool {
+		return f.Checker == check.NoAckedWriteLost().Name && strings.HasPrefix(f.Reason, "undecided")
+	}
+	if s.LostWrites == 0 && slices.ContainsFunc(s.Checks, isUndecided) {
+		text = fmt.Sprintf("%d acknowledged writes, which could not be read again", s.AckedWrites)
+	}
 	if !slices.ContainsFunc(s.Procedures, func(p Procedure) bool { return p.UnderLoad }) {
 		return text + "; no command ran under load"
 	}

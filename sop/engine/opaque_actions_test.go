@@ -83,9 +83,8 @@ func TestPlanOfOpaqueActions(t *testing.T) {
 		step.Batched(p.Stages[0].Steps...)
 	})
 	require.Equal(t, []string{
-		"etcdrill cannot tell what this command does: run echo 'a b' on " + viewtest.B,
+		"etcdrill cannot tell what your own commands and functions do",
 		"etcdrill cannot tell what this command does, except that it takes the member down: run reboot on " + viewtest.B,
-		"etcdrill cannot tell what this Go function does to etcd: write a key",
 	}, pl.WarningTexts())
 	require.False(t, pl.ReadOnly, "it takes the lock")
 	require.Equal(t, viewtest.B, pl.Steps()[0].Host)
@@ -276,5 +275,23 @@ func TestMemberThatAFailedCommandHasStartedKeepsRunning(t *testing.T) {
 		}
 		require.Contains(t, g.Refused(g.Operator(), patching(false), safeguard.MemberReturns).Found, "etcd runs again")
 		require.Empty(t, restartsSince(g, 0))
+	})
+}
+
+func TestACommandThatLocksOutNewConnectionsFailsTheRun(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		h := fake.Hosts[1]
+		g.World.Hazards = func(name, what string) fake.Fault {
+			if strings.HasPrefix(what, "run touch") {
+				delete(g.World.Machines[name].Files, view.ServerKey.Path())
+			}
+			return fake.Fault{}
+		}
+		touch := step.OnHost(plan.StepWaitMember, "tighten", h, host.Command{Args: []string{"touch", markerFile}}, guard.HasContent(h, markerFile, nil))
+		_, err := g.Operator().Do(markingProcedure{func(v view.View) plan.Plan {
+			return step.UnlessDone(plan.Plan{Stages: []plan.Stage{{Title: "tighten", Steps: []plan.Step{touch}}}}, v)
+		}})
+		require.ErrorContains(t, err, "its member accepts no new connection")
 	})
 }

@@ -154,6 +154,8 @@ func (s *Observer) queryDetailsOf(ctx context.Context, l *view.Look, scope view.
 	if scope.ServedCerts {
 		if cert, err := c.Served(asking); err == nil {
 			l.Served, _ = pki.Fingerprint(cert)
+		} else if strings.HasPrefix(l.Endpoint, "https://") {
+			l.HandshakeProblem = err.Error()
 		}
 	}
 	if scope.Dependents {

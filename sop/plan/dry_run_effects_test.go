@@ -39,6 +39,7 @@ func TestASummaryShowsAWrittenFileUnlessItIsSecret(t *testing.T) {
 func TestASummaryDoesNotKnowWhatACommandRestarts(t *testing.T) {
 	text := summaryOf(stageOn(fake.Hosts[0], "patch", host.Command{Args: []string{"patch-it"}}))
 	require.Contains(t, text, "restarts: unknown for your own commands")
+	require.Contains(t, text, " run patch-it\n")
 }
 
 func TestASummaryNamesTheUnitThatRestarts(t *testing.T) {

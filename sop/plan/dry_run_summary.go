@@ -74,11 +74,19 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 		for _, s := range stages[i] {
 			isChange := s.Act != nil || s.IsPlaceholder
 			if isChange && s.mark != markDone && !isLeftToDetails(s.Step, v) && s.possibleRestart() == "" {
-				g.add(stage, s, edits.editOf(s.Step))
+				g.add(stage, s, withCommand(edits.editOf(s.Step), s.Act, v))
 			}
 		}
 	}
 	return groups
+}
+
+// withCommand adds a user's command, because the title of its step need not say what it does.
+func withCommand(edit fileEdit, a Act, v view.View) fileEdit {
+	if e, _ := EffectOf[Opaque](a, v); e.Host != "" && !IsReboot(a) {
+		edit.changes = append(edit.changes, strings.TrimSuffix(a.String(), " on "+e.Host))
+	}
+	return edit
 }
 
 // splitTitle splits a title at the subject, or the host of a step, that it names.

@@ -34,7 +34,7 @@ func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 			if s.Until(v) == nil {
 				continue
 			}
-			plan.Warn(&pl, v, advice.Note{Host: plan.HostOfAct(s.Act), Details: describeOpaque(v, s.Act)})
+			plan.Warn(&pl, v, opaqueWarning(v, s.Act))
 			holds := func(need plan.Safeguard) bool { return need.Holds(v) == nil }
 			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(basicSafeguards(pl, s.Act), holds))
 		}
@@ -66,13 +66,15 @@ func hostIsKnown(name string) plan.Safeguard {
 	})
 }
 
-func describeOpaque(v view.View, a plan.Act) string {
-	switch {
-	case plan.KindOf(a) == plan.ActCallEtcd:
-		return "etcdrill cannot tell what this Go function does to etcd: " + a.String()
-	case !plan.TakesDown(a):
-		return "etcdrill cannot tell what this command does: " + a.String()
+// opaqueWarning is the same for all commands and functions, so a plan says it once. Its stages show each command.
+func opaqueWarning(v view.View, a plan.Act) advice.Note {
+	if !plan.TakesDown(a) {
+		return advice.NewNote("etcdrill cannot tell what your own commands and functions do")
 	}
+	return advice.Note{Host: plan.HostOfAct(a), Details: describeTakingDown(v, a)}
+}
+
+func describeTakingDown(v view.View, a plan.Act) string {
 	if name := plan.HostOfAct(a); plan.IsReboot(a) {
 		text := "the run includes a reboot on " + name
 		if services := v.ServicesOn(name); len(services) > 0 {

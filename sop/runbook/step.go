@@ -18,13 +18,14 @@ import (
 // The ID of a step is lower-case words with hyphens. Plans show it, and faults name it. A ready-made step has
 // the name of its method as its ID, such as delete-prefix or reboot; WhileStopped has stop and start.
 type Step struct {
-	list     *Runbook
-	line     string // of the user's code
-	kind     stepKind
-	id       plan.StepID
-	hasOwnID bool
-	title    string
-	host     string
+	list         *Runbook
+	line         string // of the user's code
+	namesItsKeys bool   // see Reads
+	kind         stepKind
+	id           plan.StepID
+	hasOwnID     bool
+	title        string
+	host         string
 	// details are what the title does not say about its action. A record has their digest.
 	details string
 
@@ -91,9 +92,11 @@ func (s *Step) InRehearsals() *Step {
 	return s.requires(s.kind == localFunctionStep, "InRehearsals is for Local: a rehearsal runs all other steps anyway")
 }
 
-// Reads gives a twin the names of the keys below a prefix. Use it for the function of [Runbook.Etcd].
+// Reads gives a twin the names of the keys below a prefix. Use it for the function of [Runbook.Etcd]:
+// without it, the twin gets the names of all keys, because the function may change any.
 func (s *Step) Reads(prefix string) *Step {
 	s.list.prefixes = append(s.list.prefixes, prefix)
+	s.namesItsKeys = true
 	return s
 }
 

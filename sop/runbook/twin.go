@@ -65,7 +65,11 @@ func (e *execution) ReadForTwin(ctx context.Context) (target.TwinData, error) {
 	}
 	e.reads = newReader(ctx, e.site)
 	e.addAnswers(&data)
-	for _, prefix := range e.list.prefixes {
+	prefixes := e.list.prefixes
+	if slices.ContainsFunc(e.allSteps(), func(s *Step) bool { return s.kind == etcdFunctionStep && !s.namesItsKeys }) {
+		prefixes = append(slices.Clip(prefixes), "")
+	}
+	for _, prefix := range prefixes {
 		if err := e.addKeysBelow(&data, prefix); err != nil {
 			return data, err
 		}
@@ -121,7 +125,7 @@ func (e *execution) addKeysBelow(data *target.TwinData, prefix string) error {
 		}
 		if found.count > mostTwinKeys && !q.onlyLeased {
 			data.Limits = append(data.Limits,
-				fmt.Sprintf("the %d keys below %s: the twin has the first %d", found.count, prefix, mostTwinKeys))
+				fmt.Sprintf("the %d keys below %s: the twin has the first %d", found.count, cmp.Or(prefix, "any prefix"), mostTwinKeys))
 		}
 		for _, kv := range found.first {
 			if key := string(kv.Key); !strings.HasPrefix(key, ownKeys) {

@@ -47,7 +47,9 @@ type Look struct {
 	Dependents *Dependents   // clients that depend on the cluster; nil if not queried
 	Auth       *AuthState    // users and roles; nil if not queried or not reported
 	Served     string        // fingerprint of the certificate that it presents; empty if not queried
-	Watches    *Watches      // open on this member; nil if not queried or not reported
+	// HandshakeProblem says why the handshake for Served has failed.
+	HandshakeProblem string
+	Watches          *Watches // open on this member; nil if not queried or not reported
 
 	ReportedHealth *etcdclient.Health // nil if not queried or not reported
 	ReadProblem    string             // why a read of a key has failed; only status tries one

@@ -144,7 +144,7 @@ var (
 func (c *Cluster) Endpoints(content []byte) (urls []string) {
 	for _, match := range anEndpoint.FindAllStringSubmatch(aComment.ReplaceAllString(string(content), ""), -1) {
 		if h, ok := c.Host(match[1]); ok {
-			match[0] = strings.TrimSuffix(h.ClientURL, ":2379") + match[2]
+			match[0] = h.ClientURL[:strings.LastIndex(h.ClientURL, ":")] + match[2]
 		}
 		urls = append(urls, match[0])
 	}

@@ -316,6 +316,10 @@ func (rh *rehearsal) phases(_ context.Context, ex *execute.Executor) (execute.Ph
 			all = append(all, adjust(rh, call, ex, &main)...)
 		}
 	}
+	main.End = func(ctx context.Context, _ []string) error {
+		ex.Rig.ReadMembers(ctx, ex.Rig.Backend.Hosts()) // the checks have to find a member that has a new port
+		return nil
+	}
 	ex.WatchLimits(&main)
 	all = append(all, rh.preflight(&main))
 	test := []execute.Step{main}

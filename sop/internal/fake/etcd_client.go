@@ -440,6 +440,9 @@ func (e *Client) Behind(ctx context.Context) (n int, err error) {
 
 func (e *Client) Served(ctx context.Context) (cert []byte, err error) {
 	err = e.call(ctx, "served", local, func(_ *Cluster, p *Process, _ time.Time) error {
+		if p.Conf.KeyFile != "" && !p.M.File(p.Conf.KeyFile).Exists {
+			return errors.New("remote error: tls: internal error")
+		}
 		cert = p.M.File(p.Conf.CertFile).Content // read again at each handshake
 		if old := p.C.Stuck[p.ID]; old != nil {
 			cert = old
