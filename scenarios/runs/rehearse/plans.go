@@ -150,10 +150,15 @@ func stopsByChance(s plan.StepRecord, h capture.Host) bool {
 
 // openSteps returns the steps that a plan has yet to take. Whether a backup is taken first is left
 // out: it depends on the age of the last one, and changes no host. So is the removal of the record of
-// a planned stop, which a twin does not have.
-func openSteps(pl plan.PlanRecord) []plan.StepRecord {
-	return slices.DeleteFunc(slices.Clone(pl.Steps), func(s plan.StepRecord) bool {
+// a planned stop, which a twin does not have, and a restart of a member that an earlier step starts.
+func openSteps(pl plan.PlanRecord) (open []plan.StepRecord) {
+	for _, s := range pl.Steps {
 		isBackup := s.ID == plan.StepSnapshot && !strings.HasPrefix(pl.Procedure, "snapshot ")
-		return s.Holds || isBackup || s.ID == plan.StepRecordStart
-	})
+		startsIt := func(earlier plan.StepRecord) bool { return earlier.ID == plan.StepStart && earlier.Host == s.Host }
+		isDecidedLater := s.ID == plan.StepRestart && slices.ContainsFunc(open, startsIt)
+		if !s.Holds && !isBackup && !isDecidedLater && s.ID != plan.StepRecordStart {
+			open = append(open, s)
+		}
+	}
+	return open
 }
