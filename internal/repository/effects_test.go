@@ -11,8 +11,8 @@ import (
 func testsOfActionTypes() exceptions {
 	all := exceptions{}
 	for reason, names := range map[string]string{
-		"it executes the action, or makes what the action writes": "Execute callVoter resolveHostAction renderOwnFile " +
-			"keepsAccess prepareTLSWrite writtenSettingsFile recordChange runFinalStep withOutputs",
+		"it executes the action, or makes what the action writes": "Execute callVoter ResolveHostAction RenderOwnFile " +
+			"keepsAccess PrepareTLSWrite writtenSettingsFile recordChange runFinalStep withOutputs",
 		"it checks, stores or replaces the action's own fields": "checkOpaqueActions withoutEstimates resolvedValues Record " +
 			"manualCommands Plan expelling believing RenewCerts RepairTLS SkipReason",
 		"it is a rule that needs a detail which no effect has yet": "activationBy ownEditsOf nextCert whyCertsStay " +

@@ -31,7 +31,7 @@ var layers = map[string]map[string][]string{
 		"statedir": {"health", "journal", "backupdir"},
 		"facts":    {"health"}, "ask": {"facts"}, "observe": {"statedir", "ask"},
 		"procedure": {"step", "journal", "snapshotfile"}, "auth": {"procedure"}, "backup": {"procedure"}, "lifecycle": {"auth"},
-		"maintenance": {"procedure"}, "membership": {"procedure"}, "rollout": {"procedure"}, "rotation": {"procedure"},
+		"maintenance": {"procedure"}, "membership": {"maintenance"}, "rollout": {"procedure"}, "rotation": {"procedure"},
 		"wayback": {"backup", "lifecycle", "maintenance", "membership", "rollout", "rotation"},
 		"rules":   {"procedure", "facts"}, "perform": {"rules", "observe"}, "runnotes": {"rules", "observe"},
 		"engine": {"perform", "runnotes"},

@@ -46,7 +46,8 @@ func TestSourceLeavesNothingOut(t *testing.T) {
 	for _, part := range parts {
 		for i := range part.NumField() {
 			field := part.Type().Field(i)
-			if !isOnlyInFiles(part.Type(), field) && (field.IsExported() || !part.Field(i).IsZero()) {
+			isDataOfFault := field.Name == "Named" // the source has the fault itself
+			if !isOnlyInFiles(part.Type(), field) && !isDataOfFault && (field.IsExported() || !part.Field(i).IsZero()) {
 				require.Regexp(t, `\b`+field.Name+":", source, part.Type().String())
 			}
 		}

@@ -39,6 +39,7 @@ func vipManagerUsesV2(h view.HostView) bool {
 	return false
 }
 
+// ClientCertificateAdvice is for an admin host that has no certificate which the members accept.
 const ClientCertificateAdvice = "Copy files/pki from the admin host that created the cluster, " +
 	"name your installer's CA with etcd_ca_cert_from and etcd_ca_key_from in the inventory, or name a client certificate " +
 	"with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."

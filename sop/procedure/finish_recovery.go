@@ -19,6 +19,7 @@ type FinishRecovery struct {
 
 func (p FinishRecovery) String() string { return p.Command }
 
+// Plan implements plan.Procedure.
 func (p FinishRecovery) Plan(v view.View) (plan.Plan, error) { return p.RemainingPlan(v), nil }
 
 // RemainingPlan is Plan for a caller that needs no error.

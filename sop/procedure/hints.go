@@ -55,8 +55,10 @@ func movedClusterHint(v view.View) string {
 		"add the hosts of its current members to the inventory"
 }
 
+// StatusHint points to status for a diagnosis.
 func StatusHint() advice.Text { return advice.Say("to diagnose the cluster: %s", advice.Status()) }
 
+// ListMembersHint points to status for the list of members.
 func ListMembersHint() advice.Text { return advice.Say("to list the members: %s", advice.Status()) }
 
 func statusOrCreateHint() advice.Text {

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// SetUpLogins returns the stage that lets etcdctl log in on some hosts.
 func SetUpLogins(v view.View, hosts []string) plan.Stage {
 	var steps []plan.Step
 	for _, h := range hosts {
@@ -96,6 +97,7 @@ func PatronisLogIn(v view.View, all []plan.ClientCredentials, with version.Versi
 	return needs
 }
 
+// UpdateClientEnv returns the step that updates the endpoints in a host's etcdctl.sh.
 func UpdateClientEnv(h string) plan.Step {
 	return step.Refresh(plan.Refresh{Host: h, File: view.EnvFile})
 }
@@ -108,6 +110,7 @@ func IfReachable(v view.View, s plan.Step) plan.Step {
 
 // What createCluster and restore do with the decision of package logins.
 
+// FormatAuthFlag returns the option -auth as a part of a command line, or "".
 func FormatAuthFlag(value *bool) string {
 	switch {
 	case value == nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// WriteConf returns the step that writes a member's configuration.
 func WriteConf(v view.View, h string, write plan.Act, written plan.Condition) plan.Step {
 	return plan.Step{
 		ID:    plan.StepWriteConfig,
@@ -43,6 +44,7 @@ func checkPeersCanMeet(v view.View) error {
 	}
 }
 
+// WarnOfOutdatedFiles names the files with an old address that no step updates.
 func WarnOfOutdatedFiles(pl *plan.Plan, v view.View) {
 	for _, file := range health.OutdatedFiles(v) {
 		plan.WarnOfFollowUp(pl, v, advice.NoteOn(file.Host, "replace old addresses by hand: %s", file))
@@ -75,6 +77,7 @@ func PeerURLMayChange(name string) plan.Safeguard {
 	})
 }
 
+// UpdatePeerURL returns the step that changes a member's URL in the member list.
 func UpdatePeerURL(a plan.UpdatePeerURL, needs ...plan.Safeguard) plan.Step {
 	return plan.Step{
 		ID:    plan.StepUpdatePeerURL,

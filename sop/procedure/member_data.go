@@ -107,6 +107,7 @@ func (d MemberData) ExistsOn(planned view.View, name string) plan.Condition {
 	return func(v view.View) error { return health.HasRestoredData(d.Record, planned, v.Spec(name))(v) }
 }
 
+// CopyPath returns where a restore keeps its copy of the data on a host.
 func (d MemberData) CopyPath(spec inventory.Host) string {
 	return path.Join(view.RestoreWorkDir(d.Record, spec.DataDir), view.RestoreCopyName(d.Record))
 }

@@ -20,6 +20,7 @@ import (
 // CreateCluster and Restore share these steps: both start the members of a new cluster, its founders,
 // at once.
 
+// RefuseEmptyGroup refuses a new cluster without hosts.
 func RefuseEmptyGroup(v view.View) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.InventorySound,
@@ -28,6 +29,7 @@ func RefuseEmptyGroup(v view.View) error {
 	}
 }
 
+// NewCertSafeguards must hold before the members of a new cluster get certificates.
 func NewCertSafeguards(v view.View) []plan.Safeguard {
 	hosts := guard.ReachableHostNames(v)
 	return []plan.Safeguard{guard.CertificatesProvided(hosts...), guard.CertNamesFree(hosts...)}
@@ -47,6 +49,7 @@ func CreateCA(v view.View) []plan.Step {
 	}}
 }
 
+// UsesTLS reports whether a new member would use TLS.
 func UsesTLS(v view.View) bool { return v.LayoutOn(view.AnyHost).TLS }
 
 func hasCA(v view.View) error {
@@ -87,6 +90,7 @@ func WaitForCluster(formed plan.Condition, also ...plan.Condition) plan.Step {
 	}
 }
 
+// SetStateExisting returns the step that keeps a founding member from founding another cluster after a loss of its data.
 func SetStateExisting(v view.View, h string, formed plan.Condition) plan.Step {
 	edit := plan.Refresh{Host: h, File: view.Conf, At: v.CustomPath(h, view.Conf)}
 	return plan.Step{
@@ -98,6 +102,7 @@ func SetStateExisting(v view.View, h string, formed plan.Condition) plan.Step {
 	}
 }
 
+// RecordClusterID returns the step that makes the admin host remember a new cluster.
 func RecordClusterID(id uint64) plan.Step {
 	return plan.Step{
 		ID:    plan.StepRecordClusterID,
@@ -117,6 +122,7 @@ func FormedAs(id uint64, hosts []inventory.Host) plan.Condition {
 	}
 }
 
+// FormedOn returns an error unless the members on some hosts have formed their cluster.
 func FormedOn(v view.View, hosts []inventory.Host) error {
 	for _, h := range hosts {
 		if err := guard.MemberAnswers(h.Name)(v); err != nil {
@@ -132,10 +138,12 @@ func FormedOn(v view.View, hosts []inventory.Host) error {
 	return nil
 }
 
+// ClientsAreAccepted is the safeguard that has some results of RefuseRejectedClient.
 func ClientsAreAccepted(refusals plan.RefusalList) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.ClientsAccepted, func(view.View) error { return refusals.OrElse(nil) }))
 }
 
+// RefuseRejectedClient refuses a new cluster that would lock a client out.
 func RefuseRejectedClient(host, file, why, hint string) *plan.Refusal {
 	return &plan.Refusal{
 		Host:   host,

@@ -65,6 +65,7 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 	return err == nil && RepairBy(p, pl, v).GivesEtcdBack(v)
 }
 
+// RepairBy says what a plan does to the access of Patroni.
 func RepairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 	repair := recovery.Repair{Target: plan.TargetOf(p)}
 	for _, s := range pl.PendingSteps(v) {
@@ -174,6 +175,7 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 	AnnounceFences(pl, v, r)
 }
 
+// AnnounceFences says which instances a repair fences.
 func AnnounceFences(pl *plan.Plan, v view.View, r recovery.Return) {
 	for _, line := range r.DescribeFences() {
 		note := advice.NewNote(r.Name() + ": " + line).In(r.Name()).As(advice.Information)

@@ -48,6 +48,7 @@ func AnnouncePause(pl *plan.Plan, v view.View, d MemberData) {
 	}
 }
 
+// Announce adds a warning to a plan, and to what its consent shows.
 func Announce(pl *plan.Plan, v view.View, note advice.Note) {
 	plan.Warn(pl, v, note)
 	if pl.Consent != nil {
@@ -67,6 +68,7 @@ func inform(pl *plan.Plan, v view.View, p recovery.Paused, summary string, lines
 	}
 }
 
+// AnnounceChoices says which instance becomes the primary of each scope.
 func AnnounceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 	for _, p := range scopes {
 		AnnounceChoice(pl, v, p)
@@ -78,6 +80,7 @@ func AnnounceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 	}
 }
 
+// AnnounceChoice says which instance becomes the primary of one scope, and why.
 func AnnounceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
 	name := p.Name()
 	inform(pl, v, p, "the instance that has the WAL of all others is chosen", p.DescribeChoice())

@@ -17,6 +17,7 @@ func RefuseNoClusterToJoin(v view.View) error {
 	return guard.RefuseNoCluster(v, advice.FirstOf(RestartHint(v), advice.Say(movedClusterHint(v)), statusOrCreateHint()))
 }
 
+// RefuseInvalidHost refuses an argument that is no host's name.
 func RefuseInvalidHost(h string, why error) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.ValidHost, Host: h,
@@ -25,6 +26,7 @@ func RefuseInvalidHost(h string, why error) error {
 	}
 }
 
+// RefuseUnknownHost refuses a host that neither the inventory nor the member list has.
 func RefuseUnknownHost(h string, hint advice.Text) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.KnownHost, Host: h,
@@ -33,6 +35,7 @@ func RefuseUnknownHost(h string, hint advice.Text) error {
 	}
 }
 
+// RefuseExistingVoter refuses to add a host that has a voter.
 func RefuseExistingVoter(h string, m view.Member, hint advice.Text) error {
 	return &plan.Refusal{
 		Safeguard: safeguard.NoMemberYet, Host: h,

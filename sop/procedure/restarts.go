@@ -57,6 +57,7 @@ func PrepareRestart(v view.View, h string, done plan.Condition) []plan.Step {
 	return steps
 }
 
+// StopAndAwaitSilence returns the step that stops a member, and ends when it no longer answers.
 func StopAndAwaitSilence(v view.View, h string) plan.Step {
 	s := step.StopUnit(v, h)
 	s.Until = plan.All(s.Until, noLongerAnswers(h))

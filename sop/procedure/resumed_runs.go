@@ -15,6 +15,7 @@ const GiveUpReason = "rollback"
 // IsResumed reports whether an earlier run of the same command has made changes, and has not finished.
 func IsResumed(p plan.Procedure, v view.View) bool { return UnfinishedRun(v).Procedure == p.String() }
 
+// UnfinishedRun returns what the journals say of an interrupted run.
 func UnfinishedRun(v view.View) view.UnfinishedRun { return v.Admin.UnfinishedRun }
 
 // FirstGiveUp returns the Plan.GiveUp of the run that p resumes, or else fromNow. The cluster does not
@@ -34,6 +35,7 @@ func VotersAfter(call advice.Command) []string {
 	return strings.Split(call.Operand(), ",")
 }
 
+// MigrateTo returns the command that makes some hosts the members.
 func MigrateTo(hosts []string) advice.Command {
 	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
 	return advice.Run(advice.TargetMigrate, strings.Join(hosts, ","))

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// WaitForQuorum returns the step that waits for an election among members that were started.
 func WaitForQuorum(started []string) plan.Step {
 	return plan.Step{
 		ID:    plan.StepWaitCluster,
@@ -82,6 +83,7 @@ func RecoveryPlan(v view.View, names []string) plan.Plan {
 	return pl
 }
 
+// VotersWithoutLeader returns the hosts whose voters answer, and know no leader.
 func VotersWithoutLeader(v view.View) (hosts []string) {
 	for _, m := range v.LivingVoters() {
 		if v.LookOf(m.ID).Leader == 0 {
@@ -105,6 +107,7 @@ func stopMembersWithoutLog(v view.View, except []string) []plan.Stage {
 	return StageIfAny("stop the members that have lost their data", steps...)
 }
 
+// StartMembers returns the stage that enables and starts some members.
 func StartMembers(v view.View, names []string) plan.Stage {
 	var steps []plan.Step
 	for _, h := range names {
@@ -185,6 +188,7 @@ func WillHaveQuorum(v view.View, started []string) bool {
 	return v.Linear || len(voters) >= view.Quorum(v.ClusterSize())
 }
 
+// FollowsLeader holds if the member on a host knows a leader, and the cluster serves.
 func FollowsLeader(h string) plan.Condition {
 	return func(v view.View) error {
 		if !v.Linear || view.MemberStateOn(v, h).Report.Leader == 0 {

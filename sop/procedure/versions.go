@@ -72,6 +72,7 @@ func InstalledVersionIs(name, version string) plan.Condition {
 	})
 }
 
+// WrongVersion returns the error for a program that has another version than the wanted one.
 func WrongVersion(h, file, found, problem string) error {
 	return fmt.Errorf("the version of %s on %s is %s%s", file, h, textfmt.OrNone(found), guard.ColonSuffix(problem))
 }

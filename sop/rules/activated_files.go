@@ -133,6 +133,7 @@ func memberActivation(v view.View, name string, own ownEdits) (a plan.Activation
 	return a
 }
 
+// SettingsNeedRoot reports whether only root can read a member's settings.
 func SettingsNeedRoot(v view.View, name string) bool {
 	in := view.InstallationOn(v, name)
 	return plan.IsHiddenError(in.Problem) || view.CheckReadableOn(v, name, in.Conf) != nil

@@ -47,6 +47,7 @@ func interruptedBy(v view.View, a plan.Act) (all []recovery.Instance) {
 	return all
 }
 
+// StopDestroysNothing refuses an action that stops a Patroni while that would destroy data, as during pg_rewind.
 func StopDestroysNothing(a plan.Act) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.PatroniBusy, func(v view.View) error {
 		var refusals plan.RefusalList

@@ -37,6 +37,7 @@ func withClientsKept(pl plan.Plan, v view.View) plan.Plan {
 	return pl
 }
 
+// DeparturesOf returns the voters that a plan removes or leaves stopped.
 func DeparturesOf(pl plan.Plan, v view.View) []departure {
 	if pl.NoCluster || declaresOutage(pl, v) {
 		return nil

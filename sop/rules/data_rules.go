@@ -22,6 +22,7 @@ func (e PlanEffects) ReplacesCluster() bool {
 	return e.CreatesCluster || takesClusterDown
 }
 
+// EffectsOf returns what a plan does to the copies of the data.
 func EffectsOf(p plan.Plan) PlanEffects {
 	e := PlanEffects{confirmed: p.Consent != nil, NoCluster: p.NoCluster, clearance: *plan.ClearanceOf(&p)}
 	for _, s := range p.Steps() {

@@ -71,6 +71,7 @@ func noUnknownEtcd(name string) plan.Safeguard {
 	})
 }
 
+// DescribeUnknownEtcd says why the etcd on a host may be somebody else's.
 func DescribeUnknownEtcd(v view.View, name string) string {
 	found := fmt.Sprintf("the etcd on %s is not a member of this cluster, and may have clients and keys of its own", name)
 	if l := view.ReportOn(v, name); l.Answers() {

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// IsServingVoter reports whether a host has a voter that serves.
 func IsServingVoter(v view.View, name string) bool {
 	if _, listed := view.MemberOnHost(v, name); !listed {
 		return false
@@ -65,6 +66,7 @@ func RenderOwnFile(a plan.Act, v view.View) (host.WriteFile, error) {
 	return host.WriteFile{}, fmt.Errorf("action type %T writes no file of etcd", a)
 }
 
+// WriteOwned returns the action that writes a file with its owner and mode.
 func WriteOwned(o config.OwnedFile, content []byte) host.WriteFile {
 	return host.WriteFile{
 		Path:    o.Path,

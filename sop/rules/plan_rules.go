@@ -7,7 +7,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/procedure"
-	"github.com/etcdrill/etcdrill/sop/procedure/maintenance"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
@@ -56,7 +55,7 @@ func PlanRules() []planRule {
 		NotInRollback: "a rollback only waits for a command, and may be what brings the quorum back",
 	}, {
 		Name:          "transfers before peer URLs",
-		apply:         forAnyProcedure(maintenance.WithTransfersBeforePeerURLs),
+		apply:         forAnyProcedure(withTransfersBeforePeerURLs),
 		NotInRollback: "prepareRestart transfers the leadership before the first action",
 	}, {
 		Name:          "quorum",

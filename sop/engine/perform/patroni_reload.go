@@ -34,6 +34,7 @@ func ReloadPatroni(ctx context.Context, s *observe.Observer, a plan.TellPatroni,
 		a.Host, reloadRepair(ctx, s, a.Host, v, failed))}
 }
 
+// ReloadForLogin makes a Patroni read a new login from its file.
 func ReloadForLogin(ctx context.Context, s *observe.Observer, a plan.ReloadForLogin, v view.View) error {
 	failed := sendReload(ctx, s, a.TellPatroni, v)
 	switch {

@@ -65,6 +65,7 @@ func emptyCluster(v view.View, token string) *datadir.EmptyCluster {
 	return &empty
 }
 
+// RecordedSeed returns the keys that the new cluster with a token starts with.
 func RecordedSeed(v view.View, token string) (*view.Seed, error) {
 	seed := v.SeedOf(token)
 	if token != "" && seed == nil {

@@ -131,6 +131,7 @@ func RemoveAbandonedDownloads(dir string) {
 	}
 }
 
+// ByteProgressKey is the key of the context's value that reports the progress of a download.
 type ByteProgressKey struct{}
 
 type byteCounter struct{ n *atomic.Int64 }

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// PrefetchKey is the key of the context's value that has a snapshot which is downloaded ahead.
 type PrefetchKey struct{}
 
 // MaxPrefetchAge is how old a prefetched snapshot may be at its step. It is well below the

@@ -54,6 +54,7 @@ func saveToSeries(ctx context.Context, s *observe.Observer, a plan.SaveSnapshot,
 	return answer, asWarnings(warningOfDifferences(saved), WarningOfLoss(loss))
 }
 
+// WarningOfLoss returns nil if there is no loss.
 func WarningOfLoss(loss *view.LossBetweenBackups) error {
 	if loss == nil {
 		return nil
@@ -80,6 +81,7 @@ func receiveBackup(ctx context.Context, s *observe.Observer, dir *backupdir.Lock
 	return saved, nil
 }
 
+// DeleteExpiredBackups applies -keep to a directory, and returns a loss of keys that it has found between the backups.
 func DeleteExpiredBackups(
 	s *observe.Observer, dir *backupdir.Locked, saved view.Saved, keep int, answer string,
 ) (_ string, loss *view.LossBetweenBackups, _ error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// AwaitedClusters returns the PostgreSQL clusters for whose primary a plan waits.
 func AwaitedClusters(pl plan.Plan) (names []string) {
 	for _, s := range pl.Steps() {
 		if s.ID == plan.StepWaitPrimary {
@@ -16,6 +17,7 @@ func AwaitedClusters(pl plan.Plan) (names []string) {
 	return names
 }
 
+// LeaderlessClusters returns the PostgreSQL clusters without a primary.
 func LeaderlessClusters(v view.View) (names []string) {
 	for _, p := range step.PatroniClusters(v) {
 		if len(p.Primaries()) == 0 {
@@ -25,6 +27,7 @@ func LeaderlessClusters(v view.View) (names []string) {
 	return names
 }
 
+// ResumedPrefixes returns the scopes whose pause a plan ends.
 func ResumedPrefixes(pl plan.Plan, v view.View) map[string]bool {
 	prefixes := map[string]bool{}
 	for _, e := range plan.EffectsIn[plan.WritesKeys](pl.Steps(), v) {

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// NeedsClientSearch reports whether an observation has to look for the clients on a host.
 func NeedsClientSearch(scope view.Scope, known view.HostView) bool {
 	return scope.AllHosts && !scope.NoClients || known.Facts.Clock.IsZero()
 }

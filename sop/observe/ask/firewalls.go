@@ -44,6 +44,7 @@ nft list ruleset | awk -v managed=",$managed" '
 	/^}/ && drops && !index(managed, "," table ",") { for (i = 1; i <= n; i++) print found[i] }'
 `
 
+// ParsePacketFilters reads the output of the script that looks for firewalls.
 func ParsePacketFilters(output string) (all []view.PacketFilter) {
 	for line := range strings.Lines(output) {
 		if words := strings.Fields(line); len(words) >= 2 && (words[0] == "in" || words[0] == "out") {

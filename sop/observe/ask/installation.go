@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
+// PlacementOf returns where a member has its files, and which URLs it has.
 func PlacementOf(in *member.Installation) view.Placement {
 	return view.Placement{Layout: in.Layout, DataDir: in.DataDir, WALDir: in.WALDir, PeerURL: in.PeerURL, ClientURL: in.ClientURL}
 }

@@ -27,6 +27,7 @@ type prerequisites struct {
 	makesLogDir bool
 }
 
+// PrerequisitesOf returns what a member's unit needs in order to start.
 func PrerequisitesOf(r *member.Reader) (p prerequisites) {
 	c, _ := r.Resolve() // settings-readable reports the error
 	p.unit = r.Directives()

@@ -48,6 +48,7 @@ func KnownRoute(h view.HostView, p PlannedProbe) view.Route {
 	return view.Route{}
 }
 
+// IsStillSilent reports whether a route has timed out so recently that it is not tried again.
 func IsStillSilent(v view.View, r view.Route) bool {
 	return r.Outcome == probe.Unreachable && v.Taken.Sub(r.ProbedAt) < silentRouteLife
 }

@@ -32,6 +32,7 @@ func EtcdUserTrial(r *member.Reader) host.Trial {
 	}
 }
 
+// AccessChecksOf returns the tests of whether etcd's user can use its files.
 func AccessChecksOf(r *member.Reader) accessChecks {
 	start, unit := r.Start(), r.Directives()
 	c, _ := r.Resolve() // settings-readable reports the error

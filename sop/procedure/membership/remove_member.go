@@ -125,6 +125,7 @@ type hostRemoval struct {
 	alarms []view.Alarm // disarmed after the removal
 }
 
+// NewHostRemoval finds out what the removal of a host's member has to do.
 func NewHostRemoval(v view.View, h string) hostRemoval {
 	m, listed := MemberToRemove(v, h)
 	r := hostRemoval{host: h, member: m, listed: listed}

@@ -25,6 +25,7 @@ func (c SiteClient) WaitsForGateway() bool {
 	return c.Row.Process.IsPresent() && !c.Row.Answer.IsPresent() && c.Row.Config.Store != "etcd"
 }
 
+// AreSame reports whether two findings have the same commands.
 func AreSame(a, b []advice.Command) bool { return reflect.DeepEqual(a, b) }
 
 // bareVerifyFailure is all that pyOpenSSL says. Python's own ssl adds the reason.
@@ -43,4 +44,5 @@ func (c TroubledClient) LoggedVerifyFailure() string {
 	return ""
 }
 
+// FileOf returns the client that a probe is about.
 func FileOf(p view.ClientProbe) ClientFile { return ClientFile{p.Host, p.File} }

@@ -22,6 +22,7 @@ type postgresCluster struct {
 	Down                []SiteClient // PostgreSQL is not known to run
 }
 
+// PostgresCluster returns the instances of a cluster, by what they report.
 func (s SiteClients) PostgresCluster(p health.PostgresView) (pg postgresCluster) {
 	pg.site = s
 	for _, name := range slices.Backward(p.Hosts) { // the usual primary is the last

@@ -36,6 +36,7 @@ type SiteClients struct {
 	results  func() map[ClientFile]ClientResults
 }
 
+// ClientsOf returns the clients of a site. It reads each of them only when that is needed.
 func ClientsOf(v view.View) SiteClients {
 	results := sync.OnceValue(func() map[ClientFile]ClientResults {
 		byFile := map[ClientFile]ClientResults{}
@@ -69,6 +70,7 @@ func (s SiteClients) WithFile(name, file string) SiteClient {
 	return c
 }
 
+// Subject names the client in a finding.
 func (c SiteClient) Subject() advice.Client { return advice.Client{Name: c.Kind.Title(), File: c.Path} }
 
 // ChangedFile returns the source of the client's settings that has changed last, if that was after its start.
@@ -105,6 +107,7 @@ func (s SiteClients) mayReload(c SiteClient) bool {
 	return appliesLogin && !s.needsPause(c)
 }
 
+// Systemctl returns the command that applies a verb to the client's unit.
 func (c SiteClient) Systemctl(verb string) advice.Command {
 	command := advice.RunOnHost(c.Host.Name, shell.Join("systemctl", verb, c.Unit))
 	if c.Kind == clients.Patroni && verb != "reload" {

@@ -21,6 +21,7 @@ func InstancesWith(v view.View, conflicts ...census.Conflict) []census.Instance 
 	})
 }
 
+// TwoPrimariesHint is for a cluster whose Patronis do not share one leader key.
 const TwoPrimariesHint = "Restart no Patroni of that cluster: one that finds no leader key can become a second primary."
 
 // AdviseMissingKey restarts a Patroni that may follow a leader in another etcd only if it finds one in this etcd.
@@ -49,6 +50,7 @@ func (s SiteClients) AdviseMissingKey(f *advice.Finding) {
 	s.RestartOf(c).Offer(f, "its file is right, and it is a replica of the primary that uses this etcd")
 }
 
+// StuckAtStart is the finding for a Patroni that runs, and has not got past its start.
 func (s SiteClients) StuckAtStart(r census.Instance, access etcdAccess, needsNewerPatroni bool) advice.Finding {
 	c := s.WithFile(r.Host, r.Config.Path)
 	f := advice.Finding{

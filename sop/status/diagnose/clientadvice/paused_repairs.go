@@ -31,6 +31,7 @@ func (s SiteClients) clusterOf(c SiteClient) []census.Instance {
 	return slices.Clone(s.byPrefix[c.Row.Config.Prefix])
 }
 
+// HasUnreachableHost reports whether any host of the site could not be read.
 func (s SiteClients) HasUnreachableHost() bool {
 	return slices.ContainsFunc(s.view.Hosts, func(h view.HostView) bool { return !h.Reachable() })
 }
@@ -65,8 +66,10 @@ func (s SiteClients) mayBePromotedUnchecked(c SiteClient) bool {
 // IsHeld reports whether a fence keeps a Patroni from starting.
 func (c SiteClient) IsHeld() bool { return view.FenceOf(c.Host, c.Unit).Stopped }
 
+// StartCluster is the command that ends a repair by hand.
 func StartCluster() advice.Command { return advice.Run(advice.TargetStartCluster) }
 
+// PausePatroni is the command that comes before a repair by hand.
 func PausePatroni(scope string) advice.Command { return advice.Run(advice.TargetPausePatroni, scope) }
 
 // A pausedRepair has the commands of all findings that offer the same decision.

@@ -44,6 +44,7 @@ func reportsTrouble(v view.View, name string) bool {
 	return err == nil && (m.Failsafe || m.Unlocked || !m.Fresh(v.HostOrZero(name).Facts.Clock, step.MaxPatroniSilence))
 }
 
+// With returns the probes that have one outcome.
 func (r ClientResults) With(outcome probe.Outcome) ClientResults {
 	return slices.DeleteFunc(slices.Clone(r), func(p view.ClientProbe) bool { return p.Outcome != outcome })
 }
@@ -87,6 +88,7 @@ func (r ClientResults) Finding(failure string) advice.Finding {
 // An etcdAccess is what the probes show about one Patroni.
 type etcdAccess int
 
+// What the probes say of a client's access to etcd.
 const (
 	AccessNotChecked etcdAccess = iota
 	accessWorks
@@ -96,6 +98,7 @@ const (
 // A ClientFile identifies a client by its configuration.
 type ClientFile struct{ Host, Path string }
 
+// AccessByFile says for each client whether its probes of the members have worked.
 func AccessByFile(v view.View) map[ClientFile]etcdAccess {
 	all := map[ClientFile]etcdAccess{}
 	for _, r := range ProbesByClient(v) {
@@ -149,6 +152,7 @@ func patroniName(c SiteClient) string {
 	return "Patroni on " + c.Host.Name
 }
 
+// HungLoopFinding is the finding for a Patroni whose main loop hangs.
 func (s SiteClients) HungLoopFinding(c SiteClient, loss string) advice.Finding {
 	f := advice.Finding{
 		Host:    c.Host.Name,
@@ -162,6 +166,7 @@ func (s SiteClients) HungLoopFinding(c SiteClient, loss string) advice.Finding {
 	return f
 }
 
+// LossFinding is the finding for a Patroni that has lost its access to etcd.
 func (s SiteClients) LossFinding(v view.View, c SiteClient, loss string, access etcdAccess) advice.Finding {
 	f := advice.Finding{Host: c.Host.Name, Client: c.Subject(), Message: patroniName(c) + " " + loss,
 		Advice: advice.Steps{advice.Say("If etcd has just come back, wait for Patroni's next loop.")}}

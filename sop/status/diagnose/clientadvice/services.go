@@ -42,11 +42,13 @@ func StartedClients(h view.HostView) (all []clients.Client) {
 	return all
 }
 
+// LogsErrors reports whether the client's log proves its trouble.
 func (c TroubledClient) LogsErrors() bool {
 	quotes := c.Quotes()
 	return len(quotes) > 0 && quotes[0].Level >= c.Proof
 }
 
+// FailureFinding is the finding for a client whose service fails.
 func (s SiteClients) FailureFinding(t TroubledClient) advice.Finding {
 	c := s.WithFile(t.Host, t.Client.Path)
 	f := advice.Finding{Host: t.Host, Client: c.Subject(), Message: t.String() + " " + t.Trouble}

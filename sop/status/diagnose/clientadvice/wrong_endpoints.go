@@ -28,6 +28,7 @@ func hasKeysHere(v view.View, r census.Instance) bool {
 	return r.Key.IsPresent() || view.PatroniKeysOf(v, r.Config.Prefix)["config"] != ""
 }
 
+// WrongEndpointsFinding is the finding for a Patroni that lists the endpoints of no member.
 func (s SiteClients) WrongEndpointsFinding(r census.Instance) advice.Finding {
 	c := s.WithFile(r.Host, r.Config.Path)
 	f := advice.Finding{

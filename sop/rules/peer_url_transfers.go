@@ -1,4 +1,4 @@
-package maintenance
+package rules
 
 import (
 	"slices"
@@ -10,10 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// WithTransfersBeforePeerURLs moves the leadership away from a member before its peer URL changes. The
+// withTransfersBeforePeerURLs moves the leadership away from a member before its peer URL changes. The
 // followers send the renewals of leases to that URL of the leader, and Patroni's leader key has a lease.
-// The Runner applies it to each plan.
-func WithTransfersBeforePeerURLs(pl plan.Plan, v view.View) plan.Plan {
+func withTransfersBeforePeerURLs(pl plan.Plan, v view.View) plan.Plan {
 	if len(v.Voters()) < 2 {
 		return pl
 	}
