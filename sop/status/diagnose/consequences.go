@@ -74,7 +74,11 @@ func explanationOf(v view.View, all []Diagnosed, effect int) (e explanation, p p
 // rootID is the ID of the diagnosis that has the advice for the cause.
 func (p pair) rootID() string { return cmp.Or(p.cause.Depends.On, p.cause.Rule.ID) }
 
-func mayBeDueToRun(p pair) bool { return p.cause.Rule.ID == runInProgress && p.effect.needsAction() }
+// mayBeDueToRun leaves out the diagnoses whose cause says which step would lose rows.
+func mayBeDueToRun(p pair) bool {
+	warnsOfLoss := p.effect.Rule.ID == "postgres-diverged" || p.effect.Rule.ID == "postgres-second-primary"
+	return p.cause.Rule.ID == runInProgress && p.effect.needsAction() && !warnsOfLoss
+}
 
 // isDueToBlock is about a host that a repair keeps from etcd. Its member and its clients fail for that reason.
 func isDueToBlock(p pair) bool {

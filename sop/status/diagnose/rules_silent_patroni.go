@@ -134,6 +134,8 @@ func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) 
 	}
 	if i.Answers() {
 		f.Add("After the copy, resume Patroni if it is paused. If the instance then does not stream, reinitialize it.")
+	} else if !i.IsRetired() {
+		f.Add("Then run status -sudo again. Patroni does not rewind to a timeline with the same number, and then the instance needs a reinit.")
 	}
 	command := recovery.SaveData(i)
 	if i.Config.Unit != "" && !i.Fence.Stopped && !i.Status.Paused {
