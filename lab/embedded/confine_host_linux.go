@@ -3,7 +3,6 @@ package embedded
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,7 +22,7 @@ func staged(path string) string { return filepath.Join(stage, path) }
 // mountHost assembles a root from the host's files and this machine's programs, and
 // changes to it. It returns the user as confine does.
 func (c confinement) mountHost() (user string, err error) {
-	if err := c.linkLoader(); err != nil {
+	if err := checkLoader(); err != nil {
 		return "", err
 	}
 	binds := slices.Concat([]bind{{c.Root, stage}, {"/usr", staged("usr")}, {"/proc", staged("proc")}}, c.tools(stage))
@@ -84,8 +83,8 @@ func (c confinement) mountHost() (user string, err error) {
 func (c confinement) mountHostDevices() error {
 	const shm = "/dev/shm"
 	own, err := os.OpenFile(staged(shm), unix.O_PATH|unix.O_NOFOLLOW, 0)
-	if err != nil { // an earlier release has created the lab
-		return errors.Join(mountDevices(staged("dev")), os.Symlink("/tmp", staged(shm)))
+	if err != nil {
+		return fmt.Errorf("the lab's host has no shared memory; create the lab again: %w", err)
 	}
 	defer own.Close()
 	return errors.Join(mountDevices(staged("dev")), os.Mkdir(staged(shm), 0o755),
@@ -106,13 +105,10 @@ func mountBoot() error {
 		unix.Mount(bootID, staged("proc/sys/kernel/random/boot_id"), "", unix.MS_BIND, ""))
 }
 
-// linkLoader makes sure that the host's /lib and /lib64 lead to this machine's libraries.
-func (c confinement) linkLoader() error {
+// checkLoader requires that the host's /lib and /lib64 lead to this machine's libraries.
+func checkLoader() error {
 	if info, err := os.Lstat("/lib"); err != nil || info.IsDir() {
 		return errors.New("commands on a host need a machine whose /lib is a link into /usr; use the container lab")
-	}
-	if err := os.Symlink("usr/lib64", filepath.Join(c.Root, "lib64")); !errors.Is(err, fs.ErrExist) {
-		return err // an earlier release has created the lab
 	}
 	return nil
 }
