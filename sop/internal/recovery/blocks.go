@@ -3,10 +3,12 @@ package recovery
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/view"
 )
@@ -69,7 +71,7 @@ func (r *Return) chooseBlocks(v view.View, target string) {
 		}
 		earlier := slices.DeleteFunc(slices.Clone(r.blocks), func(b view.Block) bool { return b.Rival != i.Host })
 		r.Blocks = append(r.Blocks, earlier...)
-		if !mayBlock(v, i.Host, len(earlier) > 0) {
+		if !mayBlock(v, i.Host, len(earlier) > 0) || r.cutsOffAnotherCluster(v, i.Host, target) {
 			continue
 		}
 		for _, member := range v.Wanted.Hosts {
@@ -79,6 +81,21 @@ func (r *Return) chooseBlocks(v view.View, target string) {
 			}
 		}
 	}
+}
+
+// cutsOffAnotherCluster reports whether a silent host also has an instance of a cluster that this run does not protect.
+// A block would keep that instance from its own election, although it may have the newest rows.
+func (r Return) cutsOffAnotherCluster(v view.View, rival, target string) bool {
+	cluster := func(s Scope) string {
+		name, _, _ := strings.Cut(s.Name(), "/") // the groups of Citus are paused together
+		return name
+	}
+	left := leftToPatroni(v)
+	return slices.ContainsFunc(Scopes(v, view.Saved{}), func(other Scope) bool {
+		isProtected := target != string(advice.TargetPausePatroni) && !slices.Contains(left, other.Prefix)
+		isOnHost := slices.ContainsFunc(other.Instances, func(i Instance) bool { return i.Host == rival })
+		return isOnHost && !isProtected && other.Prefix != r.Prefix && cluster(other) != cluster(r.Scope)
+	})
 }
 
 func isOf(rival string) func(view.Block) bool {
@@ -161,10 +178,16 @@ func mayUseProxy(v view.View, i Instance) bool {
 	return i.Config.Etcd.UseProxies || i.mayUseOtherEtcd || isBehindProxy
 }
 
+// coversKnownAddresses is false for an earlier block that lacks an address, as when a name could not be resolved then.
+func coversKnownAddresses(v view.View, b view.Block) bool {
+	isOpen := func(a netip.Addr) bool { return !slices.Contains(b.Addresses, a) }
+	return v.SilenceSurvey == nil || !slices.ContainsFunc(v.SilenceSurvey.Hosts[b.Rival].Addresses, isOpen)
+}
+
 // isBlockedOn reports whether a block is in force on a member's host, or will be.
 func (r Return) isBlockedOn(v view.View, member, rival string) bool {
 	return slices.ContainsFunc(r.Blocks, func(b view.Block) bool {
-		if b.Member != member || b.Rival != rival {
+		if b.Member != member || b.Rival != rival || !coversKnownAddresses(v, b) {
 			return false
 		}
 		return v.HostOrZero(member).Facts.Units[b.Unit()].Active == "active" || CanBlockOn(v, member, r.Prefix)

@@ -2,8 +2,11 @@ package recovery
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/plan"
@@ -61,4 +64,18 @@ func TestWhenABlockIsAFence(t *testing.T) {
 	row("the silent members are a majority", twoSilent(), "b@a c@a spared:a "+majority+" "+majority)
 	row("another silent member is not blocked", twoSilent().with(surveyed(hostB, view.SilentHost{})),
 		"c@a spared:a (it cannot be blocked at the members) (the member on b does not answer either, and could let it in)")
+}
+
+func TestAnEarlierBlockThatLacksAnAddressIsNoFence(t *testing.T) {
+	o := stoppedEtcd().c("silent").survivorShows("c").off(hostC)
+	v, s := o.view(), o.scope()
+	s.blocks = s.PauseOnRequest(v).Blocks
+	require.Empty(t, s.PauseOnRequest(v).ExposedRivals(v))
+
+	silent := v.SilenceSurvey.Hosts[hostC]
+	silent.Addresses = append(slices.Clone(silent.Addresses), netip.MustParseAddr("10.10.10.99"))
+	v.SilenceSurvey.Hosts[hostC] = silent
+	r := s.PauseOnRequest(v)
+	require.Len(t, r.ExposedRivals(v), 1)
+	require.Len(t, r.Spared, 1)
 }
