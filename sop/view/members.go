@@ -75,14 +75,13 @@ func (v View) HostOf(m Member) string {
 	return v.listedNameOf(HostOfURL(m.PeerURLs[0]))
 }
 
-// listedNameOf returns the name under which another group lists the host that a host name resolves to.
-// Otherwise it returns that host name.
+// listedNameOf returns the name under which another group lists the host that has an address, or that a host name
+// resolves to. Otherwise it returns its argument.
 func (v View) listedNameOf(hostName string) string {
-	addresses := v.ResolvedAddresses[hostName]
-	if len(addresses) == 0 || v.Inventory.LoadedInventory == nil || v.Inventory.LoadedInventory.Inventory == nil {
+	if v.Inventory.LoadedInventory == nil || v.Inventory.LoadedInventory.Inventory == nil {
 		return hostName
 	}
-	for _, address := range slices.Concat([]string{hostName}, addresses) {
+	for _, address := range slices.Concat([]string{hostName}, v.ResolvedAddresses[hostName]) {
 		if name, isListed := v.Inventory.LoadedInventory.Inventory.NameOf(address); isListed && !isInInventory(v, name) {
 			return name
 		}

@@ -112,7 +112,11 @@ func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 		}
 	}
 	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from), Prove: p.Prove, InSeries: p.InSeries, Keep: p.Keep}
-	return p.plan(v, save, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()), nil
+	needs := []plan.Safeguard{guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()}
+	if isOne := guard.GroupHasOneCluster(); v.Admin.ClusterID == 0 && isOne.Holds(v) != nil { // nothing says which one is meant
+		needs = append(needs, isOne)
+	}
+	return p.plan(v, save, needs...), nil
 }
 
 // plan returns a plan that saves and verifies the snapshot.

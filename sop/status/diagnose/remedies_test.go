@@ -29,6 +29,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/observe"
 	"github.com/etcdrill/etcdrill/sop/pki"
 	"github.com/etcdrill/etcdrill/sop/procedure/auth"
+	"github.com/etcdrill/etcdrill/sop/procedure/backup"
 	"github.com/etcdrill/etcdrill/sop/procedure/lifecycle"
 	"github.com/etcdrill/etcdrill/sop/procedure/membership"
 	"github.com/etcdrill/etcdrill/sop/procedure/rollout"
@@ -551,4 +552,13 @@ func (c *remedyCase) listOtherCluster() (unlist func()) {
 	}
 	c.Write(fmt.Sprintf(group, others))
 	return func() { c.Write(own) }
+}
+
+func TestASnapshotDoesNotChooseAmongSeveralClusters(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		(&remedyCase{Rig: g}).listOtherCluster()
+		require.NoError(t, os.RemoveAll(filepath.Join(g.Dir, ".etcdrill")))
+		g.Refused(g.Operator(), backup.Snapshot{File: filepath.Join(g.Dir, "s.db")}, "one-cluster")
+	})
 }
