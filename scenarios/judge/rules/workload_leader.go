@@ -120,6 +120,12 @@ func (r WorkloadRecord) TwoLeaders() (first *WorkloadFailure) {
 			}
 		}
 	}
+	hasSteppedDown := func(in InstanceRecord) bool {
+		return slices.ContainsFunc(in.Events, func(e InstanceEvent) bool { return e.Kind == SteppedDown })
+	}
+	if first != nil && r.StepsDown && !slices.ContainsFunc(r.Instances, hasSteppedDown) {
+		first.Text += "; no line has matched -follower, so check that pattern too"
+	}
 	if first != nil && first.IsExcused {
 		first.Text += ", but the lab was starved of CPU at that time"
 	}

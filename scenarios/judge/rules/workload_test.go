@@ -133,3 +133,14 @@ func TestStaleValue(t *testing.T) {
 		require.Equal(t, c.fails, r.StaleValue() != nil, name)
 	}
 }
+
+func TestASplitBrainNamesAPatternThatNeverMatched(t *testing.T) {
+	successor := InstanceRecord{Events: []InstanceEvent{event(Led, 15)}}
+	reason := func(events ...InstanceEvent) string {
+		r := minuteOf(InstanceRecord{Events: events}, successor)
+		r.StepsDown = true
+		return r.TwoLeaders().Text
+	}
+	require.Contains(t, reason(event(Led, 0)), "no line has matched -follower")
+	require.NotContains(t, reason(event(Led, 0), event(SteppedDown, 20)), "-follower")
+}
