@@ -48,7 +48,7 @@ func Pages(t *testing.T) []string {
 func LayerSources(t *testing.T) (paths []string) {
 	t.Helper()
 	for _, dir := range []string{
-		"advice", "engine", "internal", "observe", "output", "plan", "procedure", "state", "status", "target", "view",
+		"advice", "engine", "facts", "internal", "observe", "output", "plan", "procedure", "rules", "state", "status", "target", "view",
 	} {
 		paths = append(paths, ProductSources(t, "sop/"+dir)...)
 	}
