@@ -149,16 +149,6 @@ func parseSize(written string) int {
 	return 0
 }
 
-// formatSize writes bytes in the largest unit that divides them. It is empty if none does.
-func formatSize(bytes int) (written string) {
-	for i, unit := range sizeUnits() {
-		if one := 1 << (10 * (i + 1)); bytes%one == 0 {
-			written = strconv.Itoa(bytes/one) + unit
-		}
-	}
-	return written
-}
-
 func asStrings[S ~string](all []S) (words []string) {
 	for _, s := range all {
 		words = append(words, string(s))

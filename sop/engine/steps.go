@@ -105,7 +105,10 @@ func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 			return r.runBatch(ctx, all[:n], nextHasSafeguards(all[n:], s.Host, r.view))
 		})
 	}
-	return 1, r.withOwnChanges(ctx, all[:1], func() error { return r.runStep(ctx, s) })
+	if err := r.withOwnChanges(ctx, all[:1], func() error { return r.runStep(ctx, s) }); err != nil {
+		return 1, err
+	}
+	return 1, r.checkNewConnections(ctx, s.Act)
 }
 
 // checkChangesBefore checks the changes that the next step leaves. Those of lanes are checked after all of them.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -36,11 +35,7 @@ func (r *run) verify(ctx context.Context, before view.View) error {
 		if err := agree.Holds(r.view); err != nil {
 			return true, plan.AsRefusal(r.view, agree, err)
 		}
-		return false, cmp.Or(
-			remainingSteps(goal, r.view),
-			newMembersAnswer(goal, r.plan, r.view),
-			acceptConnections(hostsWithCommands(r.plan, r.view), r.view),
-		)
+		return false, cmp.Or(remainingSteps(goal, r.view), newMembersAnswer(goal, r.plan, r.view))
 	}, r.reportRetry)
 }
 
@@ -50,7 +45,6 @@ func (r *run) finalScope() view.Scope {
 	return r.scope(
 		r.subjects(),
 		fact.EveryHost,
-		fact.If(len(hostsWithCommands(r.plan, r.view)) > 0, func(s *view.Scope) { s.ServedCerts = true }),
 		fact.If(copiesData(r.plan), fact.Hashes),
 		fact.If(slices.ContainsFunc(r.plan.Steps(), probesClients), fact.VIPManagerProbes),
 	)
@@ -121,22 +115,4 @@ func newMembersAnswer(p plan.Procedure, pl plan.Plan, v view.View) error {
 		}
 	}
 	return nil
-}
-
-// acceptConnections returns an error if a member only serves the connections that it has. etcd reads its key at each
-// handshake, so a user's command can lock out every client that connects later, while the run's own connection works.
-func acceptConnections(hosts []string, v view.View) error {
-	for _, name := range hosts {
-		if problem := view.ReportOn(v, name).HandshakeProblem; problem != "" {
-			return fmt.Errorf("after the command on %s, its member accepts no new connection: %s", name, problem)
-		}
-	}
-	return nil
-}
-
-func hostsWithCommands(pl plan.Plan, v view.View) (hosts []string) {
-	for _, e := range plan.EffectsIn[plan.Opaque](pl.Steps(), v) {
-		hosts = textfmt.AppendNew(hosts, e.Host)
-	}
-	return hosts
 }

@@ -1,11 +1,13 @@
 package output
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/advice"
+	"github.com/etcdrill/etcdrill/sop/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/plan"
 	"github.com/etcdrill/etcdrill/sop/plan/safeguard"
@@ -26,6 +28,9 @@ func notSafe(why string) safety { return safety{text: "NOT safe to walk away: " 
 // verdict returns that line. It says "Safe" only if the rules of status find no failure in what the run was asked
 // to repair, or has changed. Otherwise it also returns those failures.
 func (o Ending) verdict(began plan.Plan, open []plan.Step) (line string, failures []diagnose.Diagnosed) {
+	if errors.Is(o.Err, engine.ErrNoNewConnections) { // it still answers the run
+		return notSafe("a member accepts no new connection; undo what the command has done there.").text, nil
+	}
 	ofCluster := o.safetyOfCluster(open)
 	if !ofCluster.isSafe || !o.observed() || o.expectsNoCluster() {
 		return ofCluster.text, nil
