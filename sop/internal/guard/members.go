@@ -245,6 +245,14 @@ func WasAddedWithin(v view.View, name string, d time.Duration) bool {
 // HasStandardPeerURL reports whether m is listed under the peer URL that the inventory's scheme
 // and port give for its host, so that the host stands for the member.
 func HasStandardPeerURL(v view.View, m view.Member) bool {
-	at, ok := v.At(v.HostOf(m))
-	return ok && at.ID == m.ID
+	names := []string{v.HostOf(m)}
+	if _, isInGroup := v.Wanted.Host(names[0]); !isInGroup && len(m.PeerURLs) > 0 {
+		if address := view.HostOfURL(m.PeerURLs[0]); !view.IsHostName(address) { // the View lacks that of another group's alias
+			names = append(names, address)
+		}
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		at, isListed := v.At(name)
+		return isListed && at.ID == m.ID
+	})
 }
