@@ -24,6 +24,8 @@ func Refusal(v view.View, call advice.Command, assumed ...string) *plan.Refusal 
 		return nil
 	case removesOldMember(v, call): // that needs only its host, which the View lacks
 		return nil
+	case addsMemberUnderAlias(v, call): // the View lacks that host's address
+		return nil
 	case !IsPlannable(call):
 		return c.recovery(p)
 	}
@@ -34,6 +36,14 @@ func Refusal(v view.View, call advice.Command, assumed ...string) *plan.Refusal 
 		return c.safeguards(guard.CredentialsValid(), guard.QuorumHolds(), guard.EveryVoterAnswers())
 	}
 	return c.procedure(p)
+}
+
+func addsMemberUnderAlias(v view.View, call advice.Command) bool {
+	if !call.Calls(advice.TargetAddMember) {
+		return false
+	}
+	_, hasKnownURL := v.At(call.Operand())
+	return !hasKnownURL && slices.Contains(view.HostsOfMembers(v, v.Voters()), call.Operand())
 }
 
 func removesOldMember(v view.View, call advice.Command) bool {
