@@ -95,7 +95,7 @@ func TestCustomTarget(t *testing.T) {
 	require.Regexp(t, `\n  offboardPg +deletes the keys`, out, "mage -l")
 	require.Regexp(t, `-skip\S* +hosts to leave out`, out)
 	require.Regexp(t, `\n +run sh -c\s+'apt-get`, out)
-	require.Contains(t, out, "cannot tell what your own commands")
+	require.Contains(t, out, "does not know what your own commands")
 	require.Contains(t, out, " mage patchHosts -skip=10.10.10.10 -expect=")
 	require.Contains(t, out, "maintain: done")
 	require.Contains(t, out, "setMotd: done")

@@ -83,8 +83,8 @@ func TestPlanOfOpaqueActions(t *testing.T) {
 		step.Batched(p.Stages[0].Steps...)
 	})
 	require.Equal(t, []string{
-		"etcdrill cannot tell what your own commands and functions do",
-		"etcdrill cannot tell what this command does, except that it takes the member down: run reboot on " + viewtest.B,
+		"etcdrill does not know what your own commands and functions do",
+		"etcdrill does not know what this command does, except that it takes the member down: run reboot on " + viewtest.B,
 	}, pl.WarningTexts())
 	require.False(t, pl.ReadOnly, "it takes the lock")
 	require.Equal(t, viewtest.B, pl.Steps()[0].Host)

@@ -13,15 +13,14 @@ import (
 const GiveUpReason = "rollback"
 
 // IsResumed reports whether an earlier run of the same command has made changes, and has not finished.
-func IsResumed(p plan.Procedure, v view.View) bool { return UnfinishedRun(v).Procedure == p.String() }
-
-// UnfinishedRun returns what the journals say of an interrupted run.
-func UnfinishedRun(v view.View) view.UnfinishedRun { return v.Admin.UnfinishedRun }
+func IsResumed(p plan.Procedure, v view.View) bool {
+	return v.Admin.UnfinishedRun.Procedure == p.String()
+}
 
 // FirstGiveUp returns the Plan.GiveUp of the run that p resumes, or else fromNow. The cluster does not
 // show which of its members such a run has added.
 func FirstGiveUp(p plan.Procedure, v view.View, fromNow advice.Command) advice.Command {
-	if first := UnfinishedRun(v).GiveUpCommand(); IsResumed(p, v) && first.IsCall() {
+	if first := v.Admin.UnfinishedRun.GiveUpCommand(); IsResumed(p, v) && first.IsCall() {
 		return first
 	}
 	return fromNow

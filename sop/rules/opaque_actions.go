@@ -69,7 +69,7 @@ func hostIsKnown(name string) plan.Safeguard {
 // opaqueWarning is the same for all commands and functions, so a plan says it once. Its stages show each command.
 func opaqueWarning(v view.View, a plan.Act) advice.Note {
 	if !plan.TakesDown(a) {
-		return advice.NewNote("etcdrill cannot tell what your own commands and functions do")
+		return advice.NewNote("etcdrill does not know what your own commands and functions do")
 	}
 	return advice.Note{Host: plan.HostOfAct(a), Details: describeTakingDown(v, a)}
 }
@@ -82,7 +82,7 @@ func describeTakingDown(v view.View, a plan.Act) string {
 		}
 		return text
 	}
-	text := "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
+	text := "etcdrill does not know what this command does, except that it takes the member down: " + a.String()
 	if v.PostgresStateOn(plan.HostOfAct(a)).Leads() {
 		text += "; that host has a PostgreSQL primary"
 	}

@@ -79,7 +79,7 @@ func SituationTable(results []execute.Result) string {
 	}
 	options := all[0].WorkloadOptions
 	if options.Leader == "" {
-		b.WriteString(wording.Fold("not tested: ", "whether one instance leads at a time; set leader to test that"))
+		b.WriteString(wording.Fold("not tested: ", "whether one instance leads at a time; set -leader to test that"))
 	}
 	if options.Key == "" {
 		b.WriteString(wording.Fold("not tested: ", "whether the client still sees changes; set -key and -sees to test that"))

@@ -1,2 +1,2 @@
-// Package runnotes words what a run has to tell about a site, such as the data that it has set aside.
+// Package runnotes builds the notes that a run prints about a site, such as where it has set data aside.
 package runnotes

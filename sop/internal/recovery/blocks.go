@@ -86,15 +86,19 @@ func (r *Return) chooseBlocks(v view.View, target string) {
 // cutsOffAnotherCluster reports whether a silent host also has an instance of a cluster that this run does not protect.
 // A block would keep that instance from its own election, although it may have the newest rows.
 func (r Return) cutsOffAnotherCluster(v view.View, rival, target string) bool {
+	left := leftToPatroni(v)
+	isRepair := target != string(advice.TargetPausePatroni) // a repair protects each cluster that is not left to Patroni
+	if isRepair && len(left) == 0 {
+		return false
+	}
 	cluster := func(s Scope) string {
 		name, _, _ := strings.Cut(s.Name(), "/") // the groups of Citus are paused together
 		return name
 	}
-	left := leftToPatroni(v)
 	return slices.ContainsFunc(Scopes(v, view.Saved{}), func(other Scope) bool {
-		isProtected := target != string(advice.TargetPausePatroni) && !slices.Contains(left, other.Prefix)
+		isProtected := isRepair && !slices.Contains(left, other.Prefix)
 		isOnHost := slices.ContainsFunc(other.Instances, func(i Instance) bool { return i.Host == rival })
-		return isOnHost && !isProtected && other.Prefix != r.Prefix && cluster(other) != cluster(r.Scope)
+		return isOnHost && !isProtected && cluster(other) != cluster(r.Scope)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/view"
 )
 
-// unpackNotes tells how the snapshot that is sent to the hosts is made of the backup.
+// unpackNotes describes how the snapshot for the hosts is made from the backup.
 func (p Restore) unpackNotes() []advice.Note {
 	var commands []string
 	switch {

@@ -15,7 +15,7 @@ import (
 // removed those on the dead ones. The command removes no voter that p has not added, and no entry that the
 // user has put into the inventory.
 func giveUpCommand(p plan.Procedure, v view.View, named, dead []string) advice.Command {
-	first := procedure.UnfinishedRun(v).GiveUpCommand() // the cluster does not show which members that run has added
+	first := v.Admin.UnfinishedRun.GiveUpCommand() // the cluster does not show which members that run has added
 	if !procedure.IsResumed(p, v) || !first.IsCall() {
 		first = commandBackToNow(p, v, named)
 	}
@@ -59,7 +59,7 @@ func isListedInAdvance(v view.View, h string) bool {
 // givenUpRun returns the unfinished run that a migration gives up, if the user had listed some of that run's hosts
 // in advance. The migration may itself be resumed.
 func (p Migrate) givenUpRun(v view.View) (view.UnfinishedRun, bool) {
-	run := procedure.UnfinishedRun(v)
+	run := v.Admin.UnfinishedRun
 	if procedure.IsResumed(p, v) && run.Previous != nil {
 		run = *run.Previous
 	}

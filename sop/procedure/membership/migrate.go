@@ -249,7 +249,7 @@ func (p Migrate) wasStartedHere(v view.View) bool {
 
 // leadsBack reports whether these are the hosts that an unfinished run began with.
 func (p Migrate) leadsBack(v view.View) bool {
-	back := procedure.UnfinishedRun(v).GiveUpCommand()
+	back := v.Admin.UnfinishedRun.GiveUpCommand()
 	return back.Calls(advice.TargetMigrate) && textfmt.SameItems(p.Hosts, procedure.VotersAfter(back))
 }
 

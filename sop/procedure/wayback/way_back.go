@@ -82,7 +82,7 @@ func lostMembers(p plan.Procedure, back advice.Command, began plan.Plan, v view.
 	}
 	var gone, pending, addedAgain []string
 	if procedure.IsResumed(p, v) {
-		gone = slices.Clone(procedure.UnfinishedRun(v).Removed)
+		gone = slices.Clone(v.Admin.UnfinishedRun.Removed)
 	}
 	for _, e := range plan.MembersThat(plan.Leaves, began.Steps(), v) {
 		gone = textfmt.AppendNew(gone, e.Host)
